@@ -63,16 +63,21 @@ test('without endpoints, nothing else is wrong', () => {
   assert.equal(ownProblem({ ...SERVICE, healthCheck: CHECK }, { member, endpoints: 0 }), null)
 })
 
-const READABLE: OtherMember = { access: null, own: null, isAlike: true, clockMs: 0 }
+const READABLE: OtherMember = { access: null, own: null, differences: [], clockMs: 0 }
 const ACCESS = { code: 'clusterUnreachable', message: 'cluster b cannot be reached: timeout' } as const
 const OTHERS: readonly (readonly [string, Partial<OtherMember>, string, RegExp?])[] = [
   ['the same spec', {}, ''],
-  ['it cannot be reached', { access: ACCESS, isAlike: null }, 'clusterUnreachable', /timeout/],
-  ['no such GlobalService', { isAlike: null }, 'notApplied', /cluster b does not have this GlobalService/],
-  ['another spec', { isAlike: false }, 'specsDiffer', /not the same in cluster b/],
+  ['it cannot be reached', { access: ACCESS, differences: null }, 'clusterUnreachable', /timeout/],
+  ['no such GlobalService', { differences: null }, 'notApplied', /cluster b does not have this GlobalService/],
+  [
+    'another spec',
+    { differences: ['spec.ttl', 'spec.policy'] },
+    'specsDiffer',
+    /b has another spec.ttl and spec.policy/,
+  ],
   [
     'what it says of itself',
-    { own: { code: 'memberMissing', message: 'none' }, isAlike: false },
+    { own: { code: 'memberMissing', message: 'none' }, differences: ['spec.ttl'] },
     'memberMissing',
     /none/,
   ],

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What is wrong with a member of a GlobalService, for its status. */
 import { formatIp, type Ip, sameIp } from '../lib/ip.ts'
+import { list } from '../model/wording.ts'
 import type { GlobalService } from './global-service.ts'
 
 /** docs/errors.md explains each code. The worst comes first. */
@@ -42,8 +43,8 @@ export type OtherMember = Readonly<{
   access: MemberProblem | null
   /** What it says is wrong with itself. */
   own: MemberProblem | null
-  /** Its GlobalService has the same spec as ours; null: it has none. */
-  isAlike: boolean | null
+  /** The fields in which its GlobalService is not like ours, such as `spec.policy`; null: it has none. */
+  differences: readonly string[] | null
   /** Its clock minus ours. */
   clockMs: number
 }>
@@ -112,14 +113,17 @@ function addressProblem({ namespace, name, address }: GlobalService, { type, ref
 }
 
 /** What is wrong with the member of another cluster, whose name is `cluster`. */
-export function otherProblem(cluster: string, { access, own, isAlike, clockMs }: OtherMember): MemberProblem | null {
+export function otherProblem(
+  cluster: string,
+  { access, own, differences, clockMs }: OtherMember,
+): MemberProblem | null {
   if (access) return access
-  if (isAlike === null) {
+  if (differences === null) {
     return { code: 'notApplied', message: `cluster ${cluster} does not have this GlobalService; apply it there, too` }
   }
   if (own) return own
-  if (!isAlike) {
-    const message = `the spec of this GlobalService is not the same in cluster ${cluster}; apply the same one to all clusters`
+  if (differences.length > 0) {
+    const message = `cluster ${cluster} has another ${list(differences)} in this GlobalService; apply the same spec to all clusters`
     return { code: 'specsDiffer', message }
   }
   if (Math.abs(clockMs) <= MOST_CLOCK_MS) return null

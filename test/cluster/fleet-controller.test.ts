@@ -204,7 +204,10 @@ test('each cluster says what it sees, and tells its speakers the rank of its rou
 
 test('another order is another preference, and clusters that do not agree say so', async () => {
   await cluster('a').server.client.apply(failover('b', 'a'))
-  assert.match(await reason('a', 'specsDiffer'), /not the same in cluster b/)
+  assert.match(await reason('a', 'specsDiffer'), /^cluster b has another spec\.clusters in /)
+  const { spec, ...object } = failover('b', 'a')
+  await cluster('b').server.client.apply({ ...object, spec: { ...Object(spec), ttl: '10s' } }) // the default
+  await reason('a', 'Ready')
   await applyAll(failover('b', 'a'))
   await told('b', '1')
   await told('a', '2')

@@ -2,7 +2,7 @@
 /** Decides about each GlobalService whenever something has changed, and hands on what is to be written. */
 import { isDeepStrictEqual } from 'node:util'
 import type { FleetMemory } from '../../fleet/decide.ts'
-import { fingerprintOf } from '../../fleet/fingerprint.ts'
+import { type Fingerprints, fingerprintOf, fingerprintsOf } from '../../fleet/fingerprint.ts'
 import type { GlobalService } from '../../fleet/global-service.ts'
 import type { Borders } from '../../fleet/named-addresses.ts'
 import { conclude, type FleetOutcome, type FleetSituation } from '../../fleet/outcome.ts'
@@ -48,7 +48,9 @@ export type FleetOptions = Readonly<{
 type Entry = {
   /** Our cluster has it. Otherwise it is here for its names. */
   isOurs: boolean
+  /** Of the spec as it is written, and of what its fields mean. */
   fingerprint: string
+  fingerprints: Fingerprints
   /** The last valid version. */
   service: GlobalService
   /** Of the current version, which may not be valid. */
@@ -192,8 +194,9 @@ export class Fleet {
     const fingerprint = fingerprintOf(object['spec'])
     if (known?.fingerprint === fingerprint) return { entry: known, problems: known.problems }
     const read = parseGlobalService(object)
+    const fingerprints = fingerprintsOf(object)
     if (!read.ok) {
-      if (known) Object.assign(known, { fingerprint, problems: read.problems })
+      if (known) Object.assign(known, { fingerprint, fingerprints, problems: read.problems })
       return { entry: known, problems: read.problems }
     }
     const said = reportOf(object['status'])
@@ -204,6 +207,7 @@ export class Fleet {
       addresses: said?.addresses ?? new Map<string, readonly Ip[]>(),
       ...known,
       fingerprint,
+      fingerprints,
       // Our own ones have a name first.
       isOurs,
       service: isOurs ? read.service : { ...read.service, createdMs: Number.MAX_SAFE_INTEGER },
@@ -215,12 +219,12 @@ export class Fleet {
 
   #gather(key: string, entry: Entry, object: KubeObject) {
     const { self, own, others, witness, clock, leads } = this.#options
-    const { service, fingerprint, outcome } = entry
+    const { service, fingerprints, outcome } = entry
     const members = service.clusters ?? [self, ...others.names].toSorted()
     const strangers = members.filter((name) => name !== self)
     const { member, endpoints } = own.member(key, service)
     const shared = [...(service.address ? [service.address] : []), ...(member?.ips ?? [])]
-    const asked = { key, fingerprint, shared, addresses: entry.addresses }
+    const asked = { key, fingerprints, shared, addresses: entry.addresses }
     const { said, problems, places, addresses } = hear(this.#options, asked, strangers)
     const probed = probedMembers(service, new Map([...places, [self, member?.probeAt ?? []]]))
     const scene: FleetSituation = {

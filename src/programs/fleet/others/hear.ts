@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
+import { differences, type Fingerprints } from '../../../fleet/fingerprint.ts'
 import { admit, type Borders } from '../../../fleet/named-addresses.ts'
 import { type MemberProblem, otherProblem } from '../../../fleet/problems.ts'
 import type { FleetStatus } from '../../../fleet/report.ts'
 import type { Ip } from '../../../lib/ip.ts'
 import type { OtherClusters } from './other-clusters.ts'
 
-/** A GlobalService, `namespace/name`, with the fingerprint of its spec here. */
+/** A GlobalService, `namespace/name`, with the fingerprints of its spec here. */
 type Asked = Readonly<{
   key: string
-  fingerprint: string
+  fingerprints: Fingerprints
   /** By cluster: the addresses of its Service, as last known. */
   addresses: ReadonlyMap<string, readonly Ip[]>
   /** Those that our own Service has or should have. */
@@ -28,7 +29,7 @@ export type HeardOfOthers = Readonly<{
 /** Returns what these other clusters say about the GlobalService, without addresses that they may not name. */
 export function hear(
   { others, borders }: Readonly<{ others: OtherClusters; borders: Borders }>,
-  { key, fingerprint, shared, addresses: known }: Asked,
+  { key, fingerprints, shared, addresses: known }: Asked,
   clusters: readonly string[],
 ): HeardOfOthers {
   const said = new Map<string, FleetStatus>()
@@ -58,7 +59,7 @@ export function hear(
       otherProblem(name, {
         access,
         own: status?.problems.get(name) ?? null,
-        isAlike: heard ? heard.fingerprint === fingerprint : null,
+        differences: heard ? differences(fingerprints, heard.fingerprints) : null,
         clockMs: cluster?.clockMs ?? 0,
       })
     if (problem) problems.set(name, problem)

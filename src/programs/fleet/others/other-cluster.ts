@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Another cluster: whether its fleet controller lives, and what it says about GlobalServices and pools. */
 import { isDeepStrictEqual } from 'node:util'
-import { fingerprintOf } from '../../../fleet/fingerprint.ts'
+import { type Fingerprints, fingerprintsOf } from '../../../fleet/fingerprint.ts'
 import type { MemberProblem } from '../../../fleet/problems.ts'
 import { type FleetStatus, reportOf, statusOf } from '../../../fleet/report.ts'
 import { KubeFault, type KubeRequest } from '../../../kube/api.ts'
@@ -14,7 +14,7 @@ import { type Clock, sleep } from '../../../lib/clock.ts'
 import type { Log } from '../../../lib/log.ts'
 import { type KubeObject, type ObjectEvent } from '../../../lib/object.ts'
 import { supervise } from '../../../lib/supervise.ts'
-import { fieldAt, listAt, textAt } from '../../../lib/unchecked.ts'
+import { fieldAt, fieldsOf, listAt, textAt } from '../../../lib/unchecked.ts'
 import { VERSION } from '../../../lib/version.ts'
 import { SHARED } from '../../../model/fleet.ts'
 import { withoutRequest } from '../../daemon/fault-log.ts'
@@ -45,7 +45,7 @@ export type Said = Readonly<{
   /** Null: it has no status yet. */
   status: FleetStatus | null
   /** Of its spec. */
-  fingerprint: string
+  fingerprints: Fingerprints
   /** With its spec, if that has names; null: it has none. */
   named: KubeObject | null
 }>
@@ -264,7 +264,7 @@ export class OtherCluster {
         const { spec, status } = object
         const isOne = fieldAt(spec, 'named') !== undefined && (this.#said.has(key) || this.#said.size < MOST_NAMED)
         const named = isOne ? { ...object, spec: fieldAt(spec, 'named') } : null
-        this.#said.set(key, { status: reportOf(status), fingerprint: textAt(spec, 'fingerprint'), named })
+        this.#said.set(key, { status: reportOf(status), fingerprints: fieldsOf(fieldAt(spec, 'fingerprints')), named })
       }
       this.#tell(key)
     }
@@ -290,8 +290,9 @@ export class OtherCluster {
 
 const REFUSALS: ReadonlySet<string> = new Set(['unauthorized', 'forbidden', 'notFound'])
 
-/** What is kept of an object: nothing that can be long. Of the spec of a GlobalService, it is the fingerprint, and what has names. */
-export function partOf({ apiVersion, kind, metadata, spec, status }: KubeObject): KubeObject | null {
+/** What is kept of an object: nothing that can be long. Of the spec of a GlobalService, it is the fingerprints, and what has names. */
+export function partOf(object: KubeObject): KubeObject | null {
+  const { apiVersion, kind, metadata, spec, status } = object
   const { namespace, name, resourceVersion = '', annotations } = metadata
   if (`${namespace}${name}${resourceVersion}`.length > LONGEST_KEY) return null
   const shared = annotations[SHARED] === 'true' ? { [SHARED]: 'true' } : {}
@@ -300,7 +301,7 @@ export function partOf({ apiVersion, kind, metadata, spec, status }: KubeObject)
     const hasNames = listAt(spec, 'hostnames').length > 0 && JSON.stringify(spec).length <= LONGEST_SPEC
     return {
       ...part,
-      spec: { fingerprint: fingerprintOf(spec), ...(hasNames && { named: spec }) },
+      spec: { fingerprints: fingerprintsOf(object), ...(hasNames && { named: spec }) },
       status: briefStatus(status),
     }
   }

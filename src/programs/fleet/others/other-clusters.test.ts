@@ -123,7 +123,7 @@ test('a cluster without the GlobalService gets no more clients: somebody else th
   const others = new OtherClusters({ ...common, onChange: () => {} })
   const borders = { services: [], nodes: [], around: () => [] }
   const known = [{ family: 'ipv4', bits: 1n }] as const
-  const asked = { key: 'default/shop', fingerprint: '', shared: [], addresses: new Map([['b', known]]) }
+  const asked = { key: 'default/shop', fingerprints: {}, shared: [], addresses: new Map([['b', known]]) }
   const addresses = () => hear({ others, borders }, asked, ['b']).addresses.get('b')
   try {
     others.take([{ type: 'applied', object: secretFor(url) }])
