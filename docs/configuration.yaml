@@ -271,7 +271,7 @@ spec:
     - name: b
   policy: failover
   healthCheck:
-    http: {path: /health, port: 80}
+    http: {path: /health, port: 443, scheme: HTTPS, host: web.example.com}
     interval: 2s
     timeout: 500ms
     passes: 3

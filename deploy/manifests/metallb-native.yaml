@@ -1212,9 +1212,20 @@ spec:
                     minimum: 1
                     type: integer
                   http:
-                    description: 'Sends HTTP requests. An answer with status 200 is
-                      good. Default: none, set either this or tcp.'
+                    description: 'Sends HTTP or HTTPS requests. An answer with status
+                      200 is good. Default: none, set either this or tcp.'
                     properties:
+                      host:
+                        description: 'Name that the request asks for, in the Host
+                          header and by SNI, such as shop.example.com. An Ingress
+                          needs it. The request still goes to the address of the cluster.
+                          Default: that address.'
+                        maxLength: 253
+                        type: string
+                        x-kubernetes-validations:
+                        - message: expected a name such as shop.example.com, without
+                            a port
+                          rule: self.matches('^[a-zA-Z0-9][-.a-zA-Z0-9]*$')
                       path:
                         description: 'Path of the request. Default: /.'
                         maxLength: 1024
@@ -1223,11 +1234,19 @@ spec:
                         - message: expected a path that starts with / and has no spaces
                           rule: self.matches('^/[!-~]*$')
                       port:
-                        description: 'Port of the Service. Default: its first port.'
+                        description: 'Port of the Service. Default: its first port,
+                          or with HTTPS its port 443 if it has one.'
                         format: int32
                         maximum: 65535
                         minimum: 1
                         type: integer
+                      scheme:
+                        description: 'With HTTPS, any certificate is accepted, as
+                          by the probes of a kubelet. Default: HTTP.'
+                        enum:
+                        - HTTP
+                        - HTTPS
+                        type: string
                     type: object
                   interval:
                     description: 'Time between two probes, from 1s to 1h. Default:

@@ -2,9 +2,12 @@
 /** A GlobalService as the rest of the program sees it: valid, and with its defaults. */
 import type { Ip } from '../lib/ip.ts'
 
-/** How a member is probed. `port` is a port of its Service; null: the first one. */
+/**
+ * How a member is probed. `port` is a port of its Service; null: the first one, or for HTTPS 443 if the Service has it. `host`
+ * is the name that the request asks for; null: it names the probed address.
+ */
 export type HealthProbe =
-  | Readonly<{ type: 'http'; path: string; port: number | null }>
+  | Readonly<{ type: 'http' | 'https'; path: string; host: string | null; port: number | null }>
   | Readonly<{ type: 'tcp'; port: number | null }>
 
 export type HealthCheck = Readonly<{

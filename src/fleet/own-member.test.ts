@@ -46,6 +46,19 @@ for (const [name, port, ports, endpoints, expected] of CASES) {
   })
 }
 
+for (const [numbers, expected] of [
+  [[80, 443], 443],
+  [[8443, 80], 8443],
+] as const) {
+  test(`HTTPS without a port goes to ${expected} of ${numbers.join(' and ')}`, () => {
+    const probe = { type: 'https', path: '/', host: null, port: null } as const
+    const global = { ...SHARED, healthCheck: { probe, intervalMs: 5000, timeoutMs: 1000, passes: 2, fails: 3 } }
+    const ports = numbers.map((port) => ({ port, nodePort: 30_000 + port }))
+    const own = ownMember({ service: service(ports), endpoints: [on('n1')], nodes: NODES, global })
+    assert.deepEqual(own?.probeAt, [`10.0.0.1:${30_000 + expected}`])
+  })
+}
+
 test('a cluster with an address of its own is probed there', () => {
   const healthCheck = {
     probe: { type: 'tcp', port: 8080 },

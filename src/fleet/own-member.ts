@@ -25,6 +25,9 @@ const ANNOUNCED = 'metallb.io/Announced'
 /** The reason while this cluster leaves the address to others. */
 const WITHDRAWN = 'clusterWithdrawn'
 
+/** The first port of an Ingress is 80. */
+const HTTPS_PORT = 443
+
 /** The number of endpoints that can serve. */
 export function servingEndpoints(endpoints: readonly Endpoint[]): number {
   return endpoints.filter(({ canServe, addresses }) => canServe && addresses > 0).length
@@ -62,7 +65,9 @@ function refusedBy(service: KubeObject, type: string): OwnMember['refusal'] {
  */
 function placesOf({ spec }: KubeObject, { probe }: HealthCheck, ips: readonly Ip[], isShared: boolean): string[] {
   const ports = listAt(spec, 'ports')
-  const asked = ports.find((port) => probe.port === null || fieldAt(port, 'port') === probe.port)
+  const numbered = (number: number) => ports.find((port) => fieldAt(port, 'port') === number)
+  const usual = (probe.type === 'https' ? numbered(HTTPS_PORT) : undefined) ?? ports[0]
+  const asked = probe.port === null ? usual : numbered(probe.port)
   const port = fieldAt(asked, isShared ? 'nodePort' : 'port')
   if (typeof port !== 'number' || port <= 0) return [] // the API server has given this port no node port
   const places = ips.map((ip) => (ip.family === 'ipv6' ? `[${formatIp(ip)}]:${port}` : `${formatIp(ip)}:${port}`))

@@ -53,7 +53,12 @@ const VALID: readonly (readonly [name: string, spec: object, expected: Partial<G
   [
     'a check by HTTP',
     { healthCheck: { http: {} } },
-    { healthCheck: { ...CHECK, probe: { type: 'http', path: '/', port: null } } },
+    { healthCheck: { ...CHECK, probe: { type: 'http', path: '/', host: null, port: null } } },
+  ],
+  [
+    'a check by HTTPS, of a name',
+    { healthCheck: { http: { scheme: 'HTTPS', host: 'shop.example.com' } } },
+    { healthCheck: { ...CHECK, probe: { type: 'https', path: '/', host: 'shop.example.com', port: null } } },
   ],
   [
     'all fields of a check',
@@ -68,7 +73,7 @@ const VALID: readonly (readonly [name: string, spec: object, expected: Partial<G
     },
     {
       healthCheck: {
-        probe: { type: 'http', path: '/health?a=1', port: 80 },
+        probe: { type: 'http', path: '/health?a=1', host: null, port: 80 },
         intervalMs: 90_000,
         timeoutMs: 500,
         passes: 1,
@@ -148,6 +153,10 @@ const INVALID: readonly (readonly [spec: unknown, field: string, problem: string
   ],
   [tcp({ http: {} }), 'healthCheck', 'invalidHealthCheck http and tcp are both set; remove one of the two'],
   [http('health'), 'healthCheck.http.path', text('health', PATH)],
+  ...['', 'shop.example.com:443', '*.example.com', 'https://shop', 'shop X'].map((host) => {
+    const problem = text(host, 'a name such as shop.example.com, without a port')
+    return [{ healthCheck: { http: { host } } }, 'healthCheck.http.host', problem] as const
+  }),
   [http('/a b'), 'healthCheck.http.path', text('/a b', PATH)],
   [tcp({ tcp: { port: 0 } }), 'healthCheck.tcp.port', wrong('0', 'a port from 1 to 65535')],
   [tcp({ interval: '5' }), 'healthCheck.interval', text('5', 'a duration from 1s to 1h')],

@@ -133,10 +133,15 @@ function readHealthCheck(section: Section, flaws: ObjectProblems): HealthCheck {
   }
 }
 
+const HOST = /^[a-zA-Z\d][-.a-zA-Z\d]{0,252}$/
+
 function readHttp(http: Section): HealthProbe {
   const path = http.string('path') ?? '/'
   if (!/^\/[!-~]*$/.test(path)) http.refuse('path', 'a path that starts with "/" and has no spaces', path)
-  return { type: 'http', path, port: http.port('port') ?? null }
+  const host = http.string('host') ?? null
+  if (host !== null && !HOST.test(host)) http.refuse('host', 'a name such as shop.example.com, without a port', host)
+  const type = http.oneOf('scheme', ['HTTP', 'HTTPS']) === 'HTTPS' ? 'https' : 'http'
+  return { type, path, host, port: http.port('port') ?? null }
 }
 
 type Durations = Readonly<{ least: string; most: string }>

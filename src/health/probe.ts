@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Probes a server by HTTP or by TCP. A plain socket does it, because `node:http` takes twice the processor time. */
+/** Probes a server by HTTP, HTTPS or TCP. A plain socket does it, because `node:http` takes twice the processor time. */
 import { connect, isIP, isIPv6, type Socket } from 'node:net'
+import { connect as connectTls, createSecureContext, type SecureContext } from 'node:tls'
 import type { ProbeResult, ProbeTarget } from './gates.ts'
 
 export type HttpProbeOptions = Readonly<{
@@ -14,6 +15,10 @@ export type ProbedServer = Readonly<{
   port: number
   /** Of the HTTP request; null: none is sent, and a connection that the server accepts is good. */
   path: string | null
+  /** For the field `Host` of the request, and for SNI. Without it, the request names the address and the port. */
+  serverName?: string | null
+  /** The request is sent by TLS. */
+  isHttps?: boolean
   /** From the dial to the end of the answer. */
   timeoutMs: number
 }>
@@ -42,10 +47,8 @@ export function openHttpProbe({ address }: HttpProbeOptions): (gate: ProbeTarget
  * no connection. `onEnd` gets the reason in words, or '' for a success, when the connection is closed. `isSilent`: nobody
  * accepted or refused the connection. A probe never keeps the process alive.
  */
-export function probe(
-  { host, port, path, timeoutMs }: ProbedServer,
-  onEnd: (why: string, isSilent: boolean) => void,
-): void {
+export function probe(server: ProbedServer, onEnd: (why: string, isSilent: boolean) => void): void {
+  const { host, path, timeoutMs } = server
   // No name server is asked: a name is no address.
   if (isIP(host) === 0) return onEnd(`'${host}' is no IP address`, false)
   let why: string | null = null
@@ -63,12 +66,12 @@ export function probe(
     if (bytes > MOST_ANSWER_BYTES) socket.destroy()
     return true
   }
-  const socket: Socket = connect({ host, port, onread: { buffer: ARRIVED, callback: read } }).unref()
+  const socket: Socket = dial(server, read).unref()
   const timer = setTimeout(() => finish(`no answer within ${timeoutMs} ms`), timeoutMs).unref()
   socket.on('connect', () => {
     isSilent = false
     if (path === null) finish('')
-    else socket.write(requestFor(host, port, path), 'latin1')
+    else socket.write(requestFor(server, path), 'latin1')
   })
   // After the head, errors say nothing about the health of the server.
   socket.on('error', (error) => (why ??= reasonFor(error)))
@@ -78,8 +81,24 @@ export function probe(
   })
 }
 
-function requestFor(host: string, port: number, path: string): string {
-  const place = `${isIPv6(host) ? `[${host}]` : host}:${port}`
+/** One for all probes, and without authorities. */
+let tlsContext: SecureContext | undefined
+
+/**
+ * Any certificate is good, as for the probes of a kubelet. A probe sends no secret, and a certificate that expires in all
+ * clusters at once is no reason to move traffic.
+ */
+function dial({ host, port, serverName, isHttps }: ProbedServer, read: (length: number) => boolean): Socket {
+  const options = { host, port, onread: { buffer: ARRIVED, callback: read } }
+  if (!isHttps) return connect(options)
+  tlsContext ??= createSecureContext({ ca: [] })
+  // SNI has no addresses (RFC 6066, section 3).
+  const servername = serverName && isIP(serverName) === 0 ? serverName : ''
+  return connectTls({ ...options, servername, secureContext: tlsContext, rejectUnauthorized: false })
+}
+
+function requestFor({ host, port, serverName }: ProbedServer, path: string): string {
+  const place = serverName ?? `${isIPv6(host) ? `[${host}]` : host}:${port}`
   // A line break would end the line, and begin a field.
   const target = path.replaceAll(/[^!-~]+/g, (text) => encodeURIComponent(text.toWellFormed()))
   return `GET ${target} HTTP/1.1\r\nHost: ${place}\r\nUser-Agent: metallb\r\nConnection: close\r\n\r\n`
@@ -95,9 +114,21 @@ const REASONS: Readonly<Record<string, string>> = {
   EPIPE: CLOSED,
 }
 
+const NO_TLS = 'the answer is not TLS'
+/** By the words of OpenSSL. */
+const TLS_REASONS: Readonly<Record<string, string>> = {
+  'wrong version number': NO_TLS,
+  'packet length too long': NO_TLS,
+  'tlsv1 unrecognized name': 'the server refuses TLS for this host name, or without one',
+}
+
 function reasonFor(error: Error): string {
   const code: unknown = Reflect.get(error, 'code')
-  return typeof code === 'string' ? (REASONS[code] ?? `the kernel says ${code}`) : error.message
+  if (typeof code !== 'string') return error.message
+  // An error of TLS that a write meets has the code EPROTO, and its reason only in the message.
+  const [, tlsReason] = /:SSL routines:[^:]*:([^:]+)/.exec(error.message) ?? []
+  if (tlsReason !== undefined) return TLS_REASONS[tlsReason] ?? `TLS fails: ${tlsReason}`
+  return REASONS[code] ?? `the kernel says ${code}`
 }
 
 /** For all heads of an answer together. */

@@ -901,6 +901,10 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
             "http": {
              "type": "object",
              "properties": {
+              "host": {
+               "type": "string",
+               "maxLength": 253
+              },
               "path": {
                "type": "string",
                "maxLength": 1024
@@ -910,6 +914,13 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
                "format": "int32",
                "maximum": 65535,
                "minimum": 1
+              },
+              "scheme": {
+               "type": "string",
+               "enum": [
+                "HTTP",
+                "HTTPS"
+               ]
               }
              }
             },

@@ -243,12 +243,16 @@ export type GlobalServiceSpec = Readonly<{
   healthCheck?: Readonly<{
     /** Number of bad answers in a row after which a cluster is down, from 1 to 100. Default: 3. */
     fails?: number
-    /** Sends HTTP requests. An answer with status 200 is good. Default: none, set either this or tcp. */
+    /** Sends HTTP or HTTPS requests. An answer with status 200 is good. Default: none, set either this or tcp. */
     http?: Readonly<{
+      /** Name that the request asks for, in the Host header and by SNI, such as shop.example.com. An Ingress needs it. The request still goes to the address of the cluster. Default: that address. */
+      host?: string
       /** Path of the request. Default: /. */
       path?: string
-      /** Port of the Service. Default: its first port. */
+      /** Port of the Service. Default: its first port, or with HTTPS its port 443 if it has one. */
       port?: number
+      /** With HTTPS, any certificate is accepted, as by the probes of a kubelet. Default: HTTP. */
+      scheme?: 'HTTP' | 'HTTPS'
     }>
     /** Time between two probes, from 1s to 1h. Default: 5s. */
     interval?: string

@@ -10,7 +10,7 @@ export type ProberUsage = Readonly<{ up: number; cpuMs: number; rssMb: number }>
 const [port, services, clusters, intervalMs] = process.argv.slice(2).map(Number)
 if (!port || !services || !clusters || !intervalMs) throw new Error('port, services, clusters, interval')
 
-const probe = { type: 'http', path: '/health', port: null } as const
+const probe = { type: 'http', path: '/health', host: null, port: null } as const
 const check: HealthCheck = { probe, intervalMs, timeoutMs: 1000, passes: 2, fails: 3 }
 const members = new Map<string, ProbedMember>()
 for (let service = 1; service <= services; service++) {

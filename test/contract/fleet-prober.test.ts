@@ -13,7 +13,7 @@ import { type ProbedMember, Prober } from '../../src/programs/fleet/probing/prob
 import { Witness } from '../../src/programs/fleet/probing/witness.ts'
 
 const HTTP: HealthCheck = {
-  probe: { type: 'http', path: '/health', port: null },
+  probe: { type: 'http', path: '/health', host: null, port: null },
   intervalMs: 200,
   timeoutMs: 1000,
   passes: 2,

@@ -36,6 +36,7 @@ const aggregate = (spec: object) => bgp('b', spec)
 const clusters = [{ name: 'a' }, { name: 'b' }]
 const check = (fields: object) => globalService('g', { healthCheck: { tcp: {}, ...fields } })
 const path = (text: string) => globalService('g', { healthCheck: { http: { path: text } } })
+const host = (text: string) => globalService('g', { healthCheck: { http: { host: text } } })
 const hostnames = (count: number) => Array.from({ length: count }, (_, index) => `n${index}.example.com`)
 const failover = (fields: object) => globalService('g', { policy: 'failover', clusters, ...fields })
 const failback = (text: string) => failover({ healthCheck: { tcp: {} }, failback: text })
@@ -137,6 +138,13 @@ const ENFORCED: readonly Row[] = [
     code: 'invalidHealthCheck',
     refused: [check({ http: {} }), check({ tcp: null })],
     taken: [check({}), path('/')],
+  },
+  {
+    place: 'GlobalService spec healthCheck http host',
+    rule: "self.matches('^[a-zA-Z0-9][-.a-zA-Z0-9]*$')",
+    code: 'schema',
+    refused: [host(''), host('shop:443'), host('*.example.com'), host('shop\r\nCookie: a')],
+    taken: [host('shop'), host('Shop.example.com'), host('192.0.2.1')],
   },
   {
     place: 'GlobalService spec healthCheck http path',

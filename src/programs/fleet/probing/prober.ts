@@ -158,6 +158,8 @@ export class Prober {
   }
 }
 
+const NO_REQUEST = { path: null, host: null }
+
 function probePlace(
   text: string,
   { probe: wanted, timeoutMs }: HealthCheck,
@@ -165,6 +167,7 @@ function probePlace(
 ): void {
   const place = placeOf(text)
   if (!place?.address) return onEnd(`'${text}' is no IP address with a port`, false)
-  const path = wanted.type === 'http' ? wanted.path : null
-  probe({ host: formatIp(place.address), port: place.port, path, timeoutMs }, onEnd)
+  const { path, host: serverName } = wanted.type === 'tcp' ? NO_REQUEST : wanted
+  const isHttps = wanted.type === 'https'
+  probe({ host: formatIp(place.address), port: place.port, path, serverName, isHttps, timeoutMs }, onEnd)
 }

@@ -92,9 +92,17 @@ spec:
                       maximum: 100
                       minimum: 1
                     http:
-                      description: 'Sends HTTP requests. An answer with status 200 is good. Default: none, set either this or tcp.'
+                      description: 'Sends HTTP or HTTPS requests. An answer with status 200 is good. Default: none, set either this or tcp.'
                       type: object
                       properties:
+                        host:
+                          description: 'Name that the request asks for, in the Host header and by SNI, such as shop.example.com. An
+                            Ingress needs it. The request still goes to the address of the cluster. Default: that address.'
+                          type: string
+                          x-kubernetes-validations:
+                            - message: expected a name such as shop.example.com, without a port
+                              rule: self.matches('^[a-zA-Z0-9][-.a-zA-Z0-9]*$')
+                          maxLength: 253
                         path:
                           description: 'Path of the request. Default: /.'
                           type: string
@@ -103,11 +111,15 @@ spec:
                             - message: expected a path that starts with / and has no spaces
                               rule: self.matches('^/[!-~]*$')
                         port:
-                          description: 'Port of the Service. Default: its first port.'
+                          description: 'Port of the Service. Default: its first port, or with HTTPS its port 443 if it has one.'
                           type: integer
                           format: int32
                           maximum: 65535
                           minimum: 1
+                        scheme:
+                          description: 'With HTTPS, any certificate is accepted, as by the probes of a kubelet. Default: HTTP.'
+                          type: string
+                          enum: [HTTP, HTTPS]
                     interval:
                       description: 'Time between two probes, from 1s to 1h. Default: 5s.'
                       type: string
