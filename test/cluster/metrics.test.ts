@@ -69,6 +69,7 @@ before(async () => {
     flags: {
       port: await freePort(),
       'metrics-secure': true,
+      'secure-port': null,
       'metrics-cert-dir': '',
       'tls-min-version': '',
       'tls-cipher-suites': '',

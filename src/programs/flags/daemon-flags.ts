@@ -40,6 +40,7 @@ const COMMON = {
     help: 'where /metrics is served: 7472 in a cluster; 0, and with --manifests the default, is off',
   }),
   'metrics-secure': optionalToggle({ help: 'serve /metrics by HTTPS with authorization; default: on port 9120 only' }),
+  'secure-port': optionalPort({ help: 'a second port for /metrics, always by HTTPS with authorization' }),
   'metrics-cert-dir': text({
     help: 'directory of tls.crt and tls.key for /metrics; without it: self-signed',
     initial: '',

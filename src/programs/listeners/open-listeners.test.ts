@@ -27,6 +27,7 @@ after(() => rmSync(scratch, { recursive: true }))
 const FLAGS = {
   port: 0,
   'metrics-secure': null,
+  'secure-port': null,
   'metrics-cert-dir': '',
   'tls-min-version': '',
   'tls-cipher-suites': '',
@@ -163,6 +164,20 @@ test('metrics by plain HTTP, without the documents', async () => {
   assert.equal((await get('/api/v1/state', { port, token: 'reader' })).status, 404)
   assert.equal((await get('/', { port })).status, 404)
   await close()
+})
+
+test('--secure-port serves HTTPS beside the plain port, or in its place if it is the same', async () => {
+  const port = await freePort()
+  const first = await open({ flags: { port } }) // holds the port, so that the next free one is another
+  const second = await freePort()
+  await first.close()
+  for (const plain of [port, second]) {
+    const { close } = await open({ flags: { port: plain, 'secure-port': second } })
+    assert.equal((await get('/metrics', { port: second, secure: true, token: 'reader' })).status, 200)
+    assert.equal((await get('/metrics', { port: second, secure: true })).status, 401)
+    if (plain === port) assert.equal((await get('/metrics', { port })).status, 200)
+    await close()
+  }
 })
 
 const GUARDED: [string, string, string | undefined, number][] = [

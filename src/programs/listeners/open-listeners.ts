@@ -22,6 +22,7 @@ type ListenerFlags = Pick<
   CommonFlags,
   | 'port'
   | 'metrics-secure'
+  | 'secure-port'
   | 'metrics-cert-dir'
   | 'tls-min-version'
   | 'tls-cipher-suites'
@@ -78,9 +79,11 @@ export async function openListeners(options: ListenerOptions): Promise<Listeners
     const healthPort = flags['health-probe-port'] ?? (options.api ? HEALTH_PORT : 0)
     const health = keep(healthPort === 0 ? null : await openHealth(readiness, { port: healthPort, host }))
     const metricsPort = flags.port ?? (options.api ? METRICS_PORT : 0)
-    const metrics = keep(metricsPort === 0 ? null : await openMetrics(options, metricsPort))
+    const port = flags['secure-port']
+    const metrics = keep(metricsPort === 0 || metricsPort === port ? null : await openMetrics(options, metricsPort))
+    const secure = keep(port ? await openSecure(options, { port, settings: tlsSettingsOf(flags) }) : null)
     const socket = keep(await openLocalSocket(options, locally(options), log))
-    const ports = { health: health?.port, metrics: metrics?.port }
+    const ports = { health: health?.port, metrics: metrics?.port, secure: secure?.port }
     log.info('listening', { socket: socket?.path.replace('\0', '@'), details: ports })
     return {
       healthPort: health?.port ?? null,
@@ -120,7 +123,8 @@ async function openSecure(options: ListenerOptions, { port, settings }: Secure):
   let gatekeeper: Gatekeeper | null = null
   const { 'metrics-cert-dir': directory } = flags
   if (!api) {
-    const message = `metrics by HTTPS on port ${port} need an API server to ask about tokens: add --metrics-secure=false`
+    const remedy = port === flags['secure-port'] ? 'remove --secure-port' : 'add --metrics-secure=false'
+    const message = `metrics by HTTPS on port ${port} need an API server to ask about tokens: ${remedy}`
     throw new Fault<ListenFault>({ code: 'badFlag' }, message)
   }
   const gatekeeperOf = () => {
