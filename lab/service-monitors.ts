@@ -6,7 +6,7 @@
 import { fieldAt, fieldsOf, listAt, textAt } from '../src/lib/unchecked.ts'
 import type { Manifest } from './cluster/api-client.ts'
 
-/** A Pod that runs, with one container. Its ports have the numbers that its Service has. */
+/** A Pod that runs, with one container. Its ports have the names and numbers that its Service has. */
 export type Monitored = Readonly<{
   name: string
   namespace: string
@@ -58,7 +58,8 @@ function targetsOf(monitor: Manifest, port: string, { services, pods }: Cluster)
       matches(metadata.labels, fieldAt(monitor, 'spec', 'selector', 'matchLabels')),
   )
   return selected.flatMap((service) => {
-    const target = listAt(service, 'spec', 'ports').find((each) => textAt(each, 'name') === port)
+    const named = (name: string) => listAt(service, 'spec', 'ports').find((each) => textAt(each, 'name') === name)
+    const target = named(textAt(named(port), 'targetPort') || port) ?? named(port)
     const behind = pods.filter(
       ({ namespace, labels }) =>
         namespace === service.metadata.namespace && matches(labels, fieldAt(service, 'spec', 'selector')),

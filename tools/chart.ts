@@ -2,7 +2,7 @@
 /**
  * What Helm makes of the chart, and what of it is kept in the repository: the manifests for those who do not use Helm,
  * and the output for the example values, so that a change of the chart shows what it changes for whom. Before that, the
- * chart's defaults in a form that its templates can read.
+ * chart's defaults and keys in a form that its templates can read.
  * `node tools/chart.ts` writes these files; test/build/chart.test.ts compares them.
  */
 import { execFileSync, spawnSync } from 'node:child_process'
@@ -17,6 +17,7 @@ const ROOT = join(import.meta.dirname, '..')
 export const CHART = join(ROOT, 'deploy/helm/metallb')
 const SAMPLES = 'test/build/chart'
 const DEFAULTS = 'deploy/helm/metallb/files/defaults.yaml'
+const KEYS = 'deploy/helm/metallb/files/keys.yaml'
 const BANNER = `# SPDX-License-Identifier: Apache-2.0
 # Generated from deploy/helm/metallb and values.yaml: do not edit. Change those and run \`make generate\`.
 `
@@ -70,7 +71,7 @@ export function keptOutputs(): ReadonlyMap<string, string> {
   const normal = sample('')
   const plain = readFileSync(join(ROOT, 'deploy/manifests/values.yaml'), 'utf8')
   return new Map([
-    [DEFAULTS, defaultsText()],
+    ...readByTemplates(),
     ['deploy/manifests/metallb-native.yaml', BANNER + render(plain)],
     ['deploy/manifests/monitoring/monitoring.yaml', BANNER + monitoring(plain)],
     ['deploy/manifests/monitoring/dashboards.yaml', BANNER + dashboards(plain)],
@@ -83,21 +84,36 @@ export function keptOutputs(): ReadonlyMap<string, string> {
   ])
 }
 
-/** The path of each value that the schema names, such as controller.replicas, with its default. */
-export function defaults(): [path: string, value: unknown][] {
+/** The keys of a section, each with its own keys. Null for a value, whose keys are the user's business. */
+type Keys = { readonly [key: string]: Keys } | null
+
+/** All keys that the schema names. */
+function keys(): Keys {
   const schema: Schema = JSON.parse(readFileSync(join(CHART, 'values.schema.json'), 'utf8'))
-  const within = (path: string, value: unknown, { $ref = '', properties }: Schema): [string, unknown][] => {
-    const keys = properties ?? schema.definitions?.[$ref.replace('#/definitions/', '')]?.properties
-    if (keys === undefined) return [[path, value]]
-    return Object.entries(fieldsOf(value)).flatMap(([key, inner]) =>
-      within(path === '' ? key : `${path}.${key}`, inner, keys[key] ?? {}),
-    )
+  const within = ({ $ref = '', properties }: Schema): Keys => {
+    const named = properties ?? schema.definitions?.[$ref.replace('#/definitions/', '')]?.properties
+    return named ? Object.fromEntries(Object.entries(named).map(([key, inner]) => [key, within(inner)])) : null
   }
-  return within('', parse(readFileSync(join(CHART, 'values.yaml'), 'utf8')), schema)
+  return within(schema)
 }
 
-function defaultsText(): string {
-  return BANNER + stringify(Object.fromEntries(defaults()))
+/** The path of each value that has a default, such as controller.replicas, with this default. */
+export function defaults(): [path: string, value: unknown][] {
+  const within = (path: string, value: unknown, known: Keys): [string, unknown][] => {
+    if (known === null) return [[path, value]]
+    return Object.entries(fieldsOf(value)).flatMap(([key, inner]) =>
+      within(path === '' ? key : `${path}.${key}`, inner, known[key] ?? null),
+    )
+  }
+  return within('', parse(readFileSync(join(CHART, 'values.yaml'), 'utf8')), keys())
+}
+
+/** Templates can read neither values.yaml nor the schema. */
+function readByTemplates(): [file: string, text: string][] {
+  return [
+    [DEFAULTS, BANNER + stringify(Object.fromEntries(defaults()))],
+    [KEYS, BANNER + stringify(keys(), { nullStr: '' })],
+  ]
 }
 
 /** What the Prometheus operator reads, without the Services, which metallb-native.yaml has. */
@@ -154,7 +170,7 @@ function difference(before: string, now: string): string {
 
 if (import.meta.main) {
   try {
-    writeFileSync(join(ROOT, DEFAULTS), defaultsText()) // Helm reads it to render the others
+    for (const [file, text] of readByTemplates()) writeFileSync(join(ROOT, file), text) // before Helm needs them
     for (const [file, text] of keptOutputs()) writeFileSync(join(ROOT, file), text)
   } catch (error) {
     process.stderr.write(`chart: ${reasonOf(error)}\n`)

@@ -2384,6 +2384,7 @@ spec:
     app: metallb
     component: controller
   ports:
+    - {name: metricshttps, port: 9120, targetPort: metricshttps}
     - {name: monitoring, port: 7472, targetPort: monitoring}
 ---
 # Source: metallb/templates/monitoring.yaml
@@ -2404,6 +2405,7 @@ spec:
     app: metallb
     component: speaker
   ports:
+    - {name: metricshttps, port: 9120, targetPort: metricshttps}
     - {name: monitoring, port: 7472, targetPort: monitoring}
 ---
 # Source: metallb/templates/webhooks.yaml
@@ -2479,6 +2481,7 @@ spec:
           imagePullPolicy: IfNotPresent
           args:
             - --port=7472
+            - --secure-port=9120
             - --log-level=info
           env:
             - name: METALLB_NODE_NAME
@@ -2494,6 +2497,7 @@ spec:
             - name: METALLB_ML_SECRET_KEY_PATH
               value: /etc/ml_secret_key
           ports:
+            - {name: metricshttps, containerPort: 9120}
             - {name: monitoring, containerPort: 7472}
             - {name: memberlist-tcp, containerPort: 7946}
             - {name: memberlist-udp, containerPort: 7946, protocol: UDP}
@@ -2616,6 +2620,7 @@ spec:
           imagePullPolicy: IfNotPresent
           args:
             - --port=7472
+            - --secure-port=9120
             - --log-level=info
           env:
             - name: METALLB_NAMESPACE
@@ -2627,6 +2632,7 @@ spec:
             - name: METALLB_DEPLOYMENT
               value: controller
           ports:
+            - {name: metricshttps, containerPort: 9120}
             - {name: monitoring, containerPort: 7472}
             - {name: webhook-server, containerPort: 9443}
           livenessProbe:

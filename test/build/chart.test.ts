@@ -7,8 +7,9 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { Document, parseAllDocuments, stringify } from 'yaml'
 import { balancerConfiguration } from '../../lab/balancer.ts'
-import { textAt } from '../../src/lib/unchecked.ts'
+import { fieldAt, listAt, textAt } from '../../src/lib/unchecked.ts'
 import { CHART, defaults, helm, keptOutputs, render } from '../../tools/chart.ts'
+import { renderParent } from './parent-chart.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 
@@ -99,9 +100,8 @@ test('Kubernetes before 1.30 gets no ValidatingAdmissionPolicy, which it does no
 const SOME = 'nodeSelector: {a: b}'
 const MONITOR = 'serviceMonitor: {enabled: true}'
 const REFUSED: [name: string, values: string, says: RegExp][] = [
-  ['a misspelt value', 'speeker: {enabled: true}', /additional propert.*'speeker' not allowed/],
-  ['one further inside', 'speaker: {memberlist: {enable: false}}', /speaker.*memberlist.*'enable' not allowed/s],
-  ['pools in the values, as before MetalLB 0.13', 'configInline: {address-pools: []}', /'configInline' not allowed/],
+  ['a misspelt value that MetalLB never had', 'fleet: {dns: {enable: true}}', /fleet.*dns.*'enable' not allowed/s],
+  ['pools in the values, as before MetalLB 0.13', 'configInline: {address-pools: []}', /Create an IPAddressPool/],
   ['text for a number', 'controller: {replicas: three}', /controller.*replicas.*got string/s],
   ['text for a switch', 'crds: {enabled: "no"}', /crds.*enabled.*got string/s],
   ['a word that there is not', 'crds: {validationFailurePolicy: Maybe}', /validationFailurePolicy.*'Ignore', 'Fail'/s],
@@ -144,6 +144,68 @@ for (const [name, values, says] of REFUSED) {
   })
 }
 
+/** What MetalLB's chart takes without a word, by the key that the notes name. */
+const STRAY = {
+  configInline: {},
+  'controller.image.registry': 'example.org',
+  'controller.livenessProbe.exec': { command: ['true'] },
+  'controller.service': { type: 'ClusterIP' },
+  frr: { enabled: false },
+  'image.tag': 'v0.14.9',
+  networkPolicy: true,
+  replicaCount: 1,
+  serviceMonitor: true,
+  'speaker.memberlist.enable': false,
+  'speaker.securityContext.capabilities': { add: ['NET_ADMIN'] },
+  speeker: { enabled: true },
+}
+test('what MetalLB ignores changes nothing and gets a line, but the keys of Helm get none', () => {
+  const values = new Document({ enabled: true, tags: { a: true }, global: { a: 1 }, crds: { global: {} } })
+  for (const [path, value] of Object.entries(STRAY)) values.setIn(path.split('.'), value)
+  const text = render(String(values))
+  const notice = /^# (\S+) has no effect: .*\n/gm
+  assert.deepEqual([...text.matchAll(notice)].map(([, key = '']) => key).toSorted(), Object.keys(STRAY))
+  assert.ok(text.replaceAll(notice, '') === render(''))
+})
+
+test('a key cannot end the comment that names it', () => {
+  assert.match(render('"a\\rb\\Nc": 1'), /^# a\?b\?c has no effect/m)
+})
+
+test('a parent chart turns ours on and off with metallb.enabled', () => {
+  const text = renderParent('metallb: {enabled: true, speaker: {logLevel: debug}}')
+  assert.match(text, /--log-level=debug/)
+  assert.doesNotMatch(text, /^# \S+ has no effect/m)
+  assert.equal(renderParent('metallb: {enabled: false}').trim(), '')
+})
+
+/** The numbers of the ports `monitoring` and `metricshttps`, and the flags that open them. */
+const NAMED_PORTS: [values: string, monitoring: number, metricshttps: number, ...flags: string[]][] = [
+  ['', 7472, 9120, '--port=9120', '--secure-port=7472'],
+  ['prometheus: {metricsPort: 7472}', 7472, 9120, '--port=7472', '--secure-port=9120'],
+  ['prometheus: {secureMetricsPort: 9121}', 9120, 9121, '--port=9121', '--secure-port=9120', '--metrics-secure'],
+]
+for (const [values, monitoring, metricshttps, ...args] of NAMED_PORTS) {
+  test(`monitors and policies find both names of the port for metrics: ${values || 'by default'}`, () => {
+    const shown = ['controller', 'speaker', 'monitoring'].flatMap((name) => ['--show-only', `templates/${name}.yaml`])
+    const objects = parseAllDocuments(render(values, ...shown)).map((document): unknown => document.toJS())
+    for (const name of ['metallb-controller', 'metallb-speaker']) {
+      const [workload, service] = objects.filter((object) => textAt(object, 'metadata', 'name') === name)
+      const [container] = listAt(workload, 'spec', 'template', 'spec', 'containers')
+      const ports = Object.entries({ metricshttps, monitoring })
+      assert.partialDeepStrictEqual(container, {
+        args,
+        ports: ports.map(([key, containerPort]) => ({ name: key, containerPort })),
+      })
+      assert.partialDeepStrictEqual(
+        fieldAt(service, 'spec', 'ports'),
+        ports.map(([key]) => ({ name: key, targetPort: key })),
+      )
+      assert.equal(textAt(service, 'metadata', 'labels', 'name'), `${name}-monitor-service`)
+    }
+  })
+}
+
 const PROBED = ['healthz', 'readyz'].map((path) => `path: /${path}\n              port: 17480\n`)
 for (const depth of [1, 2, 3, 4]) {
   test(`values that are null have their defaults, at depth ${depth}`, () => {
@@ -160,6 +222,12 @@ const TAKEN: [values: string, template: string, ...rendered: string[]][] = [
   [`speaker: {image: {digest: "sha256:${'a'.repeat(64)}"}}`, 'speaker', `@sha256:${'a'.repeat(64)}\n`],
   ['speaker: {image: {repository: quay.io/metallb/speaker, tag: v9}}', 'speaker', 'localhost/metallb-ts/speaker:v0'],
   ['speaker: {image: {repository: example.org/metallb/speaker}}', 'speaker', 'localhost/metallb-ts/speaker:v0.1.0\n'],
+  [
+    'speaker: {image: {repository: a.example/infra/metallb-speaker}}',
+    'speaker',
+    'localhost/metallb-ts/speaker:v0.1.0\n',
+  ],
+  ['speaker: {image: {repository: a.example/metallb-ts-speaker}}', 'speaker', ' a.example/metallb-ts-speaker:v0.1.0\n'],
   ['speaker: {image: {tag: v0.14.9}}', 'speaker', 'localhost/metallb-ts/speaker:v0.1.0\n'],
   ['controller: {image: {tag: v0.14.9}}', 'controller', '# controller.image has no effect: it names MetalLB'],
   ['prometheus: {secureMetricsPort: 9121}', 'speaker', '--port=9121\n', '--metrics-secure\n'],

@@ -279,10 +279,11 @@ test('1.15, 1.16: what a monitor selects: the Services of both programs by label
   assert.equal(status, 1)
   assert.match(stderr, /no matches for kind "ServiceMonitor"/)
   const { items } = JSON.parse((await world.kubectl('get', 'svc', ...SYSTEM, '-l', 'app=metallb', '-o', 'json')).stdout)
-  const ports = items.flatMap((service: Manifest) => {
-    const port = fieldAt(service, 'spec', 'ports', 0)
-    return [`${service.metadata.name} ${String(fieldAt(port, 'name'))} ${String(fieldAt(port, 'port'))}`]
-  })
+  const ports = items.flatMap((service: Manifest) =>
+    [fieldAt(service, 'spec', 'ports')]
+      .flat()
+      .map((port) => `${service.metadata.name} ${String(fieldAt(port, 'name'))} ${String(fieldAt(port, 'port'))}`),
+  )
   const monitored = ports.filter((port: string) => port.includes(' monitoring '))
   assert.deepEqual(monitored, ['controller monitoring 7472', 'speaker monitoring 7472'])
 })

@@ -74,8 +74,14 @@ for (const [kind, component] of WORKLOADS) {
 
   test(`Service ${component} leads to its metrics`, () => {
     const ports = of('Service', component).spec.ports?.map(({ name, port }) => [name, port])
-    assert.deepEqual(ports, [['monitoring', 7472]])
+    assert.deepEqual(ports, [
+      ['metricshttps', 9120],
+      ['monitoring', 7472],
+    ])
     const [container] = of(kind, component).spec.template.spec.containers
-    assert.equal(container?.ports.find(({ name }) => name === 'monitoring')?.containerPort, 7472)
+    assert.deepEqual(
+      container?.ports.slice(0, 2).map(({ name, containerPort }) => [name, containerPort]),
+      ports,
+    )
   })
 }

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# Values have the names of MetalLB's chart. Values of that chart that are not listed here are accepted as well; after
-# `helm install`, Helm prints which of them have no effect, and why.
+# Values have the names of MetalLB's chart. Like that chart, this one also accepts keys that are not listed here, except
+# under `fleet`. After `helm install`, Helm prints which keys have no effect, and why.
 
 image:
   # Where the images of both programs are, unless a `repository` starts with a host name.
@@ -36,7 +36,7 @@ tls:
 prometheus:
   # Adds the annotations prometheus.io/scrape, port and scheme to all Pods.
   scrapeAnnotations: false
-  # 9120 serves HTTPS to authorised clients. Any other port serves HTTP.
+  # 9120 serves HTTPS to authorised clients. Any other port serves HTTP, and 9120 then serves HTTPS beside it.
   metricsPort: 9120
   # Lets this account of Prometheus find the Pods, if there are monitors.
   rbacPrometheus: true

@@ -123,6 +123,7 @@ spec:
           imagePullPolicy: IfNotPresent
           args:
             - --port=9120
+            - --secure-port=7472
             - --log-level=info
           env:
             - name: METALLB_NAMESPACE
@@ -134,7 +135,8 @@ spec:
             - name: METALLB_DEPLOYMENT
               value: metallb-controller
           ports:
-            - {name: monitoring, containerPort: 9120}
+            - {name: metricshttps, containerPort: 9120}
+            - {name: monitoring, containerPort: 7472}
             - {name: webhook-server, containerPort: 9443}
           livenessProbe:
             httpGet:
@@ -447,6 +449,7 @@ metadata:
     app.kubernetes.io/version: v0.1.0
     component: controller
     helm.sh/chart: metallb-0.1.0
+    name: metallb-controller-monitor-service
 spec:
   clusterIP: None
   selector:
@@ -454,7 +457,10 @@ spec:
     app.kubernetes.io/instance: metallb
     app.kubernetes.io/component: controller
   ports:
-    - {name: metrics, port: 9120, targetPort: monitoring}
+    - {name: metricshttps, port: 9120, targetPort: metricshttps}
+    - {name: monitoring, port: 7472, targetPort: monitoring}
+    # The name in MetalLB's chart up to 0.15. The number only has to differ from the others: Prometheus reads the target.
+    - {name: metrics, port: 1, targetPort: metricshttps}
 ---
 # Source: metallb/templates/monitoring.yaml
 # Lets Prometheus find the metrics. There is no cluster IP, because each process has its own metrics.
@@ -472,6 +478,7 @@ metadata:
     app.kubernetes.io/version: v0.1.0
     component: speaker
     helm.sh/chart: metallb-0.1.0
+    name: metallb-speaker-monitor-service
 spec:
   clusterIP: None
   selector:
@@ -479,7 +486,10 @@ spec:
     app.kubernetes.io/instance: metallb
     app.kubernetes.io/component: speaker
   ports:
-    - {name: metrics, port: 9120, targetPort: monitoring}
+    - {name: metricshttps, port: 9120, targetPort: metricshttps}
+    - {name: monitoring, port: 7472, targetPort: monitoring}
+    # The name in MetalLB's chart up to 0.15. The number only has to differ from the others: Prometheus reads the target.
+    - {name: metrics, port: 1, targetPort: metricshttps}
 ---
 # Source: metallb/templates/rbac.yaml
 # The rights of the controller and the speaker. The cluster tests run with exactly these rights and fail if one is not
@@ -906,6 +916,7 @@ spec:
           imagePullPolicy: IfNotPresent
           args:
             - --port=9120
+            - --secure-port=7472
             - --log-level=info
           env:
             - name: METALLB_NODE_NAME
@@ -921,7 +932,8 @@ spec:
             - name: METALLB_ML_SECRET_KEY_PATH
               value: /etc/ml_secret_key
           ports:
-            - {name: monitoring, containerPort: 9120}
+            - {name: metricshttps, containerPort: 9120}
+            - {name: monitoring, containerPort: 7472}
             - {name: memberlist-tcp, containerPort: 7946}
             - {name: memberlist-udp, containerPort: 7946, protocol: UDP}
             - {name: l2-watch, containerPort: 7947, protocol: UDP}

@@ -20,6 +20,11 @@ and does not know it after --reuse-values. In the first line of each template, b
 {{- end }}
 {{- end }}
 
+{{/* A section that only other charts have, as YAML. It is empty if the value is something else, as in `replicaCount: 1`. */}}
+{{- define "metallb.section" -}}
+{{- kindIs "map" . | ternary . dict | toYaml }}
+{{- end }}
+
 {{- define "metallb.name" -}}
 {{- .Values.nameOverride | default .Chart.Name | trunc 63 | trimSuffix "-" }}
 {{- end }}
@@ -102,15 +107,22 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version | replace "+" "_" }}
 {{- merge (include "metallb.podLabels" . | fromYaml) (include "metallb.labels" (first .) | fromYaml) | toYaml }}
 {{- end }}
 
+{{/* `yes` for a tag of MetalLB, up to v0.16, that is newer than this chart. Takes the context and the tag. */}}
+{{- define "metallb.isForeignTag" -}}
+{{- $version := regexFind "^v?0[.](9|1[0-6])\\b" (last . | toString) | default "0.0" | semver }}
+{{- gt $version.Minor (semver (first .).Chart.AppVersion).Minor | ternary "yes" "" }}
+{{- end }}
+
 {{/*
-Whether a component's image is MetalLB's own or a mirror of it, as in values that were made for its chart. Tags of MetalLB
-are up to v0.16. As long as this chart is older, they cannot be ours.
+Whether a component's image is MetalLB's own or a mirror of it, as in values that were made for its chart. A mirror can
+have any name. So a repository is ours only if it has metallb-ts in its name, or a tag or digest beside it.
 */}}
 {{- define "metallb.isForeignImage" -}}
 {{- $image := (get (first .).Values (last .)).image }}
-{{- $version := regexFind "^v?0[.](9|1[0-6])\\b" ($image.tag | toString) | default "0.0" | semver }}
-{{- $isTheirs := gt $version.Minor (semver (first .).Chart.AppVersion).Minor }}
-{{- or $isTheirs (regexMatch "(^|/)metallb/(controller|speaker)$" ($image.repository | toString)) | ternary "yes" "" }}
+{{- $repository := $image.repository | toString }}
+{{- $isOurs := or (empty $repository) (contains "metallb-ts" $repository) $image.tag $image.digest }}
+{{- $isTheirs := or (include "metallb.isForeignTag" (list (first .) $image.tag)) (regexMatch "(^|/)metallb/(controller|speaker)(@|$)" $repository) }}
+{{- if or $isTheirs (not $isOurs) }}yes{{ end }}
 {{- end }}
 
 {{/* A repository that starts with a host name is complete. Others are looked up in `image.registry`. */}}
@@ -121,7 +133,8 @@ are up to v0.16. As long as this chart is older, they cannot be ours.
 {{- if not (or (regexMatch "^[^/]*[.:][^/]*/|^localhost/" $repository) (empty $.Values.image.registry)) }}
 {{- $repository = printf "%s/%s" (trimSuffix "/" $.Values.image.registry) $repository }}
 {{- end }}
-{{- $repository }}:{{ $image.tag | default $.Values.image.tag | default $.Chart.AppVersion }}
+{{- $tag := include "metallb.isForeignTag" (list $ $.Values.image.tag) | eq "yes" | ternary "" $.Values.image.tag }}
+{{- $repository }}:{{ $image.tag | default $tag | default $.Chart.AppVersion }}
 {{- with $image.digest }}@{{ . }}{{ end }}
 {{- end }}
 
@@ -139,6 +152,29 @@ are up to v0.16. As long as this chart is older, they cannot be ours.
 {{- if or .Values.prometheus.secureMetricsPort (eq (include "metallb.metricsPort" .) "9120") }}https{{ else }}http{{ end }}
 {{- end }}
 
+{{/*
+The ports for metrics by their names. MetalLB calls its port `monitoring` up to 0.15 and `metricshttps` since 0.16, and
+monitors and NetworkPolicies select by name. Kubernetes allows one name for a port, so controller and speaker open two.
+*/}}
+{{- define "metallb.metricsPorts" -}}
+{{- $port := include "metallb.metricsPort" . | int }}
+{{- if eq (include "metallb.metricsScheme" .) "https" -}}
+{monitoring: {{ include "metallb.securePort" . }}, metricshttps: {{ $port }}}
+{{- else -}}
+{monitoring: {{ $port }}, metricshttps: {{ include "metallb.securePort" . }}}
+{{- end }}
+{{- end }}
+
+{{/* The second of these ports. It serves HTTPS, so that nobody gets plain HTTP without asking for it. */}}
+{{- define "metallb.securePort" -}}
+{{- eq (include "metallb.metricsPort" .) "9120" | ternary 7472 9120 }}
+{{- end }}
+
+{{/* The name of the port that the chart's own monitors read. */}}
+{{- define "metallb.metricsPortName" -}}
+{{- and (ne (last .) "fleet") (eq (include "metallb.metricsScheme" (first .)) "https") | ternary "metricshttps" "monitoring" }}
+{{- end }}
+
 {{/* A program serves both probes on one port. */}}
 {{- define "metallb.healthPort" -}}
 {{- $own := get (first .).Values (last .) }}
@@ -150,6 +186,9 @@ are up to v0.16. As long as this chart is older, they cannot be ours.
 {{- $ := first . }}
 {{- $own := get $.Values (last .) -}}
 - --port={{ include "metallb.metricsPort" $ }}
+{{- if ne (last .) "fleet" }}
+- --secure-port={{ include "metallb.securePort" $ }}
+{{- end }}
 - --log-level={{ $own.logLevel }}
 {{- if ne (include "metallb.healthPort" .) "17472" }}
 - --health-probe-port={{ include "metallb.healthPort" . }}
@@ -184,6 +223,12 @@ are up to v0.16. As long as this chart is older, they cannot be ours.
 {{- get $.Values.tls $key | default (get $.Values.prometheus $key) }}
 {{- end }}
 
+{{/* Without the fields that only a container has. MetalLB's chart passes them on, and Helm 3 lets the API server drop them. */}}
+{{- define "metallb.securityContext" -}}
+{{- $context := (get (first .).Values (last .)).securityContext }}
+{{- omit $context "allowPrivilegeEscalation" "capabilities" "privileged" "procMount" "readOnlyRootFilesystem" | toYaml }}
+{{- end }}
+
 {{/* The parts of a Pod that only repeat its values. */}}
 {{- define "metallb.pod" -}}
 {{- $ := first . }}
@@ -201,7 +246,7 @@ imagePullSecrets:
 {{- end }}
 terminationGracePeriodSeconds: {{ $own.terminationGracePeriodSeconds }}
 securityContext:
-  {{- toYaml $own.securityContext | nindent 2 }}
+  {{- include "metallb.securityContext" . | nindent 2 }}
 nodeSelector:
   {{- merge (dict "kubernetes.io/os" "linux") $own.nodeSelector | toYaml | nindent 2 }}
 {{- end }}
@@ -249,7 +294,7 @@ affinity:
     {{- if eq $component "speaker" }}
     host: 127.0.0.1
     {{- end }}
-  {{- omit $probe "enabled" "port" | toYaml | nindent 2 }}
+  {{- pick $probe "initialDelaySeconds" "periodSeconds" "timeoutSeconds" "successThreshold" "failureThreshold" | toYaml | nindent 2 }}
 {{- end }}
 {{- end }}
 
@@ -281,51 +326,8 @@ Whether `serviceMonitor` is set, which MetalLB's chart ignores, and the cluster 
 fail. Without a cluster, as in `helm template`, nothing is lacking.
 */}}
 {{- define "metallb.lacksOperator" -}}
-{{- if (.Values.serviceMonitor).enabled }}
+{{- if (include "metallb.section" .Values.serviceMonitor | fromYaml).enabled }}
 {{- $isThere := .Capabilities.APIVersions.Has "monitoring.coreos.com/v1/ServiceMonitor" }}
 {{- and (not $isThere) (not (empty (lookup "v1" "Namespace" "" "default"))) | ternary "yes" "" }}
-{{- end }}
-{{- end }}
-
-{{/* One line for each value that has no effect, or another place today. */}}
-{{- define "metallb.notices" -}}
-{{- $frr := "has no effect: BGP runs in the speaker itself, without FRR" }}
-{{- range $path, $notice := dict
-  "controller.tlsCipherSuites" "works; its new name is tls.cipherSuites"
-  "controller.tlsMinVersion" "works; its new name is tls.minVersion"
-  "frr-k8s" $frr
-  "frrk8s" $frr
-  "networkPolicy" "works; its new name is networkpolicies"
-  "prometheus.controllerMetricsTLSSecret" "works; its new name is tls.controllerMetricsTLSSecret"
-  "prometheus.rbacProxy" "has no effect: the programs check the tokens of who reads metrics themselves"
-  "prometheus.secureMetricsPort" "works; its new name is prometheus.metricsPort"
-  "prometheus.speakerMetricsTLSSecret" "works; its new name is tls.speakerMetricsTLSSecret"
-  "psp" "has no effect: Kubernetes has no PodSecurityPolicies any more"
-  "replicaCount.controller" "works; its new name is controller.replicas"
-  "serviceMonitor" "works; its new name is prometheus.serviceMonitor"
-  "speaker.bgpDebounceTimeout" $frr
-  "speaker.frr" $frr
-  "speaker.frrMetrics" $frr
-  "speaker.initContainers" $frr
-  "speaker.prometheus" "works; its new name is prometheus.metricsPort, for both programs"
-  "speaker.reloader" $frr
-  "speaker.securityContext.runAsUser" "has no effect: the speaker runs as root, because an ordinary user gets no NET_RAW"
-  "speaker.startupProbe" $frr
-}}
-{{- $value := $.Values.AsMap }}
-{{- range splitList "." $path }}
-{{- if kindIs "map" $value }}{{ $value = get $value . }}{{ else }}{{ $value = "" }}{{ end }}
-{{- end }}
-{{- if $value }}
-{{ $path }} {{ $notice }}.
-{{- end }}
-{{- end }}
-{{- if include "metallb.lacksOperator" . }}
-serviceMonitor has no effect now: there is no Prometheus operator. Upgrade the release when there is.
-{{- end }}
-{{- range list "controller" "speaker" }}
-{{- if include "metallb.isForeignImage" (list $ .) }}
-{{ . }}.image has no effect: it names MetalLB's program.
-{{- end }}
 {{- end }}
 {{- end }}

@@ -12,7 +12,7 @@ metadata:
   labels:
     {{- include "metallb.componentLabels" $controller | nindent 4 }}
 spec:
-  replicas: {{ (.Values.replicaCount).controller | default .Values.controller.replicas }}
+  replicas: {{ (include "metallb.section" .Values.replicaCount | fromYaml).controller | default .Values.controller.replicas }}
   revisionHistoryLimit: 3
   strategy:
     {{- $strategy := .Values.controller.strategy }}
@@ -56,7 +56,9 @@ spec:
               value: {{ $name }}
             {{- end }}
           ports:
-            - {name: monitoring, containerPort: {{ include "metallb.metricsPort" . }}}
+            {{- range $name, $port := include "metallb.metricsPorts" $ | fromYaml }}
+            - {name: {{ $name }}, containerPort: {{ $port }}}
+            {{- end }}
             - {name: webhook-server, containerPort: 9443}
           {{- include "metallb.probe" (list . "controller" "liveness") | nindent 10 }}
           {{- include "metallb.probe" (list . "controller" "readiness") | nindent 10 }}

@@ -11,14 +11,25 @@ metadata:
   namespace: {{ $.Release.Namespace }}
   labels:
     {{- include "metallb.componentLabels" (list $ $component) | nindent 4 }}
+    {{- if not $.Values.plainManifests }}{{/* by which monitors for MetalLB's chart select its Services */}}
+    name: {{ printf "%s-%s-monitor-service" (include "metallb.fullname" $) $component | trunc 63 | trimSuffix "-" }}
+    {{- end }}
 spec:
   clusterIP: None
   selector:
     {{- include "metallb.selector" (list $ $component) | nindent 4 }}
   ports:
-    - {name: {{ $.Values.plainManifests | ternary "monitoring" "metrics" }}, port: {{ include "metallb.metricsPort" $ }}, targetPort: monitoring}
+    {{- $ports := include "metallb.metricsPorts" $ | fromYaml }}
+    {{- range $name, $port := eq $component "fleet" | ternary (dict "monitoring" (include "metallb.metricsPort" $)) $ports }}
+    - {name: {{ $name }}, port: {{ $port }}, targetPort: {{ $name }}}
+    {{- end }}
+    {{- if not $.Values.plainManifests }}
+    # The name in MetalLB's chart up to 0.15. The number only has to differ from the others: Prometheus reads the target.
+    - {name: metrics, port: 1, targetPort: {{ include "metallb.metricsPortName" (list $ $component) }}}
+    {{- end }}
 {{- end }}
-{{- $old := include "metallb.lacksOperator" . | eq "yes" | ternary dict (.Values.serviceMonitor | default dict) }}
+{{- $old := include "metallb.lacksOperator" . | eq "yes" | ternary dict (include "metallb.section" .Values.serviceMonitor | fromYaml) }}
+{{- $old = pick $old "enabled" "namespace" "labels" "annotations" "interval" "scrapeTimeout" }}
 {{- $monitor := merge (dict) $old .Values.prometheus.serviceMonitor }}
 {{- $pods := .Values.prometheus.podMonitor }}
 {{- if and $monitor.enabled $pods.enabled }}
@@ -82,7 +93,7 @@ spec:
     matchLabels:
       {{- include "metallb.selector" (list $ $component) | nindent 6 }}
   podMetricsEndpoints:
-    - port: monitoring
+    - port: {{ include "metallb.metricsPortName" (list $ $component) }}
       honorLabels: true
       scheme: {{ include "metallb.metricsScheme" $ }}
       {{- if eq (include "metallb.metricsScheme" $) "https" }}

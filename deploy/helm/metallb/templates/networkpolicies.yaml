@@ -1,5 +1,5 @@
 {{- include "metallb.defaults" . }}
-{{- if or .Values.networkpolicies.enabled (.Values.networkPolicy).enabled }}
+{{- if or .Values.networkpolicies.enabled (include "metallb.section" .Values.networkPolicy | fromYaml).enabled }}
 # Speakers use the network of their node, to which no NetworkPolicy applies.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -16,6 +16,7 @@ spec:
   ingress: # from anywhere: the API server and the kubelet are no Pods
     - ports:
         - {port: {{ include "metallb.metricsPort" . }}}
+        - {port: {{ include "metallb.securePort" . }}}
         - {port: 9443}
         - {port: {{ include "metallb.healthPort" (list . "controller") }}}
   egress:

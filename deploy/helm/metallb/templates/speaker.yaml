@@ -87,7 +87,9 @@ spec:
               value: {{ .memberlist.mlSecretKeyPath }}
             {{- end }}
           ports:
-            - {name: monitoring, containerPort: {{ include "metallb.metricsPort" $ }}}
+            {{- range $name, $port := include "metallb.metricsPorts" $ | fromYaml }}
+            - {name: {{ $name }}, containerPort: {{ $port }}}
+            {{- end }}
             {{- if .memberlist.enabled }}
             - {name: memberlist-tcp, containerPort: {{ .memberlist.mlBindPort }}}
             - {name: memberlist-udp, containerPort: {{ .memberlist.mlBindPort }}, protocol: UDP}

@@ -22,7 +22,7 @@ spec:
     {{- toYaml . | nindent 4 }}
   {{- end }}
   securityContext:
-    {{- toYaml .Values.controller.securityContext | nindent 4 }}
+    {{- include "metallb.securityContext" $controller | nindent 4 }}
   nodeSelector: {kubernetes.io/os: linux}
   tolerations:
     - {operator: Exists}

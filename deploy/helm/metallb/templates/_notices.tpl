@@ -1,0 +1,76 @@
+{{/*
+SPDX-License-Identifier: Apache-2.0
+What the chart says about values that it accepts but does not use. The notes and `helm template` show it.
+*/}}
+
+{{/* One line for each key that the schema does not name. Takes a section of the values, its known keys, and its path. */}}
+{{- define "metallb.unknownKeys" -}}
+{{- $known := index . 1 }}
+{{- range $key, $value := omit (first .) "global" }}{{/* Helm adds it for each dependency */}}
+{{- $path := print (last $) (regexReplaceAll "[^ -~]" $key "?") }}
+{{- $inner := get $known $key }}
+{{- if not (hasKey $known $key) }}
+{{ $path }} has no effect: the chart has no such value. Correct its name, or remove it.
+{{- else if and $inner (kindIs "map" $value) }}
+{{- include "metallb.unknownKeys" (list $value $inner (print $path ".")) }}
+{{- else if and $inner $value }}
+{{ $path }} has no effect: the chart expects a section with keys there.
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* One line for each value that has no effect, or another place today. */}}
+{{- define "metallb.notices" -}}
+{{- if .Values.configInline }}
+{{- fail "configInline has content, but pools and peers are objects of the cluster, as in MetalLB since 0.13. Create an IPAddressPool and an L2Advertisement or BGPAdvertisement for each pool, and a BGPPeer for each peer (docs/guides/layer2.md, docs/guides/bgp.md). Then remove configInline from your values" }}
+{{- end }}
+{{- $frr := "has no effect: BGP runs in the speaker itself, without FRR" }}
+{{- range $path, $notice := dict
+  "controller.tlsCipherSuites" "works; its new name is tls.cipherSuites"
+  "controller.tlsMinVersion" "works; its new name is tls.minVersion"
+  "frr-k8s" $frr
+  "frrk8s" $frr
+  "networkPolicy.enabled" "works; its new name is networkpolicies.enabled"
+  "prometheus.controllerMetricsTLSSecret" "works; its new name is tls.controllerMetricsTLSSecret"
+  "prometheus.rbacProxy" "has no effect: the programs check the tokens of who reads metrics themselves"
+  "prometheus.secureMetricsPort" "works; its new name is prometheus.metricsPort"
+  "prometheus.speakerMetricsTLSSecret" "works; its new name is tls.speakerMetricsTLSSecret"
+  "psp" "has no effect: Kubernetes has no PodSecurityPolicies any more"
+  "replicaCount.controller" "works; its new name is controller.replicas"
+  "serviceMonitor.enabled" "works; its new name is prometheus.serviceMonitor.enabled"
+  "speaker.bgpDebounceTimeout" $frr
+  "speaker.frr" $frr
+  "speaker.frrMetrics" $frr
+  "speaker.initContainers" $frr
+  "speaker.prometheus" "works; its new name is prometheus.metricsPort, for both programs"
+  "speaker.reloader" $frr
+  "speaker.securityContext.runAsUser" "has no effect: the speaker runs as root, because an ordinary user gets no NET_RAW"
+  "speaker.startupProbe" $frr
+}}
+{{- $value := $.Values.AsMap }}
+{{- range splitList "." $path }}
+{{- if kindIs "map" $value }}{{ $value = get $value . }}{{ else }}{{ $value = "" }}{{ end }}
+{{- end }}
+{{- if $value }}
+{{ $path }} {{ $notice }}.
+{{- end }}
+{{- end }}
+{{- if include "metallb.lacksOperator" . }}
+serviceMonitor has no effect now: there is no Prometheus operator. Upgrade the release when there is.
+{{- end }}
+{{- if include "metallb.isForeignTag" (list . .Values.image.tag) }}
+image.tag has no effect: it names a version of MetalLB.
+{{- end }}
+{{- range $component := list "controller" "speaker" }}
+{{- if include "metallb.isForeignImage" (list $ .) }}
+{{ . }}.image has no effect: it names MetalLB's program or a mirror of it. Name your copy of metallb-ts with image.registry, or with a repository and a tag.
+{{- end }}
+{{- $used := include "metallb.securityContext" (list $ .) | fromYaml }}
+{{- range $key, $_ := (get $.Values .).securityContext }}
+{{- if not (hasKey $used $key) }}
+{{ $component }}.securityContext.{{ $key }} has no effect: a Pod has no such field, and the container has the least rights already.
+{{- end }}
+{{- end }}
+{{- end }}
+{{- include "metallb.unknownKeys" (list .Values.AsMap (.Files.Get "files/keys.yaml" | fromYaml) "") }}
+{{- end }}

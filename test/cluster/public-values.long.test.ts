@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Values that people wrote for MetalLB's chart: Helm renders ours with them, and a real API server accepts the result. */
+import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { after, before, test } from 'node:test'
+import { parse, parseAllDocuments } from 'yaml'
+import type { Manifest } from '../../lab/cluster/api-client.ts'
+import { type ApiServer, startApiServer } from '../../lab/cluster/api-server.ts'
+import { fieldAt, fieldsOf } from '../../src/lib/unchecked.ts'
+import { CHART, helm, render } from '../../tools/chart.ts'
+import { renderParent } from '../build/parent-chart.ts'
+
+type File = Readonly<{ source: string; values: object; parent?: true; noticed?: readonly string[] }>
+const { files }: { files: readonly File[] } = parse(
+  readFileSync(join(import.meta.dirname, 'public-values.yaml'), 'utf8'),
+  { merge: true, maxAliasCount: -1 },
+)
+
+let server: ApiServer
+before(async () => {
+  server = await startApiServer({ audit: false })
+  kubectl(['create', 'namespace', 'metallb-system'])
+  apply(['ServiceMonitor', 'PodMonitor', 'PrometheusRule'].map(operatorDefinition))
+  kubectl(['wait', '--for=condition=Established', 'customresourcedefinitions', '--all'])
+})
+after(async () => await server.stop())
+
+function kubectl(args: readonly string[], input = ''): string {
+  return execFileSync(server.kubectl, ['--kubeconfig', server.kubeconfig, ...args], { input, encoding: 'utf8' })
+}
+
+/** As Helm 4 applies: on the server, which refuses each field that it does not know. */
+function apply(items: readonly object[], ...flags: readonly string[]): void {
+  const list = JSON.stringify({ apiVersion: 'v1', kind: 'List', items })
+  kubectl(['apply', '--server-side', '--filename=-', ...flags], list)
+}
+
+/** Lets the API server know a kind of the Prometheus operator, without its schema. */
+function operatorDefinition(kind: string): object {
+  const [group, plural] = ['monitoring.coreos.com', `${kind.toLowerCase()}s`]
+  const schema = { openAPIV3Schema: { type: 'object', 'x-kubernetes-preserve-unknown-fields': true } }
+  const versions = [{ name: 'v1', served: true, storage: true, schema }]
+  const spec = { group, scope: 'Namespaced', names: { kind, plural }, versions }
+  const metadata = { name: `${plural}.${group}` }
+  return { apiVersion: 'apiextensions.k8s.io/v1', kind: 'CustomResourceDefinition', metadata, spec }
+}
+
+/** The Pod of a workload. Some rules, as for the ports of a host, apply only to Pods. */
+function podsOf({ metadata, spec }: Manifest): object[] {
+  const template = fieldAt(spec, 'template')
+  return template ? [{ ...fieldsOf(template), apiVersion: 'v1', kind: 'Pod', metadata }] : []
+}
+
+for (const { source, values, parent, noticed = [] } of files) {
+  test(source, () => {
+    const text = parent ? renderParent(JSON.stringify({ metallb: values })) : render(JSON.stringify(values))
+    const notices = [...text.matchAll(/^# (\S+) (?:has no effect|works;)/gm)].map(([, key = '']) => key)
+    assert.deepEqual(notices.toSorted(), noticed)
+    const images = new Set(text.match(/(?<=^ +image: )[^:]+(?=:v0\.1\.)/gm))
+    assert.deepEqual(images, new Set(['localhost/metallb-ts/controller', 'localhost/metallb-ts/speaker']))
+    // No value changes the definitions, which the last test installs.
+    const documents = text.split(/^---$/m).filter((one) => !/^kind: CustomResourceDefinition$/m.test(one))
+    const objects = parseAllDocuments(documents.join('---')).flatMap((document): Manifest[] => document.toJS() ?? [])
+    apply([...objects, ...objects.flatMap(podsOf)], '--dry-run=server')
+  })
+}
+
+test('the notes ask for a pool only after the first installation, and say when metrics change to HTTPS', () => {
+  const place = ['--kubeconfig', server.kubeconfig, '--namespace', 'metallb-system']
+  const notes = (...args: readonly string[]) => helm([...place, ...args]).split(/^NOTES:$/m)[1] ?? ''
+  const plain = ['--set', 'prometheus.metricsPort=7472']
+  assert.match(notes('install', 'metallb', CHART, ...plain), /kind: IPAddressPool/)
+  const upgrade = ['upgrade', 'metallb', CHART, '--dry-run=server', '--reset-values']
+  assert.match(notes(...upgrade, ...plain).trim(), /^metallb \S+ is installed in the namespace metallb-system\.$/)
+  assert.match(notes(...upgrade), /upgrade with --set prometheus\.metricsPort=7472/)
+  const metadata = { name: 'lan', namespace: 'metallb-system' }
+  helm([...place, 'uninstall', 'metallb'])
+  apply([{ apiVersion: 'metallb.io/v1beta1', kind: 'IPAddressPool', metadata, spec: { addresses: ['192.0.2.0/24'] } }])
+  assert.match(notes('install', 'metallb', CHART, '--dry-run=server').trim(), /^metallb \S+ is installed [^\n]*$/)
+})
