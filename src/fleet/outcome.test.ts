@@ -42,6 +42,10 @@ const ONLY_A = new Map<string, Seen>([
   ['b', { ...UP, health: 'unknown' }],
 ])
 
+const DOWN = { health: 'down', sinceMs: 0, why: 'status 500' } as const
+const B_FAILS = { rank: 8, members: [{ cluster: 'b', health: 'Down' }] }
+const CUT_OFF_AND_FAILING = { said: new Map(), sightings: new Map([...ONLY_A, ['a', DOWN]]) }
+
 const SITUATION: FleetSituation = {
   service: SERVICE,
   self: 'a',
@@ -78,7 +82,7 @@ const CASES: readonly (readonly [string, Partial<FleetSituation>, string, string
     'two clusters, one of which is lost',
     { said: new Map(), sightings: ONLY_A, problems: new Map([['b', LOST]]) },
     '1 1',
-    'a serves; b cannot be reached and may serve, too',
+    'a serves; b cannot be reached and may still announce',
   ],
   [
     'each cluster has an address of its own, and one is drained',
@@ -101,6 +105,51 @@ const CASES: readonly (readonly [string, Partial<FleetSituation>, string, string
     'b serves; a does not have the address',
   ],
   ['without the Service', { own: { ...OWN, member: null } }, '1 -', 'b serves; a has no such Service'],
+  [
+    'all fail',
+    { said: saidByB(B_FAILS), sightings: new Map(['a', 'b'].map((name) => [name, DOWN])) },
+    '7 7',
+    'no cluster is known to serve; a gets traffic, but fails the health check (status 500); b fails the health check (status 500)',
+  ],
+  [
+    'cut off and failing: routers prefer any other route',
+    CUT_OFF_AND_FAILING,
+    '7 7',
+    'no cluster is known to serve; a fails the health check (status 500); b cannot be reached and may still announce',
+  ],
+  [
+    'cut off and failing: our names lead to the other one',
+    { ...CUT_OFF_AND_FAILING, service: { ...SERVICE, address: null } },
+    '7 7',
+    'no cluster is known to serve; a fails the health check (status 500); b gets traffic, but cannot be reached',
+  ],
+  [
+    'b stands in for c, which fails and keeps its routes',
+    {
+      members: ['c', 'b', 'a'],
+      said: saidByB({ rank: 0, members: [{ cluster: 'c', health: 'Down' }] }),
+      sightings: new Map([...SITUATION.sightings, ['c', DOWN]]),
+    },
+    '3 3',
+    'b serves; c fails the health check (status 500); a stands by',
+  ],
+  [
+    'we stood in for b, which is back and still fails: its speakers may not know its new rank yet',
+    {
+      members: ['b', 'a'],
+      said: saidByB({ ...B_FAILS, rank: 7 }),
+      sightings: new Map([...SITUATION.sightings, ['b', DOWN]]),
+      before: { ...LATER, route: { announces: true, rank: 0 } },
+    },
+    '0 0',
+    'a serves; b fails the health check (status 500)',
+  ],
+  [
+    'no member, and the members cannot be read any more',
+    { members: ['b'], said: new Map(), before: { ...LATER, route: { announces: false } } },
+    '- -',
+    'no cluster is known to serve; b cannot be reached and may still announce; a is not one of its clusters',
+  ],
   ['no member', { members: ['b'] }, '- -', 'b serves; a is not one of its clusters'],
 ]
 

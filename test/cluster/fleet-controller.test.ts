@@ -238,10 +238,13 @@ test('a drained cluster is a later choice, and so it stays when another replica 
   )
 })
 
-test('a cluster without endpoints does not serve', async () => {
+test('a cluster without endpoints does not serve, and without any that does, the GlobalService is not Ready', async () => {
   const { client } = cluster('a').server
   await client.delete(endpointSlice('demo', []))
   await says('b', 'b serves; a has no endpoints')
+  await cluster('b').server.client.delete(endpointSlice('demo', []))
+  assert.equal(await reason('b', 'noClusterServes'), 'no cluster serves; a and b have no endpoints')
+  await cluster('b').server.client.create(endpointSlice('demo', ['n1']))
   await client.create(endpointSlice('demo', ['n1']))
   await says('b', 'a serves; b stands by')
 })
@@ -250,7 +253,7 @@ test('a cluster whose API server is away is named, and read again when it is bac
   const { server } = cluster('a')
   await server.kill()
   assert.match(await reason('b', 'clusterUnreachable'), /^cluster a cannot be reached: /)
-  await says('b', 'b serves; a cannot be reached and may serve, too')
+  await says('b', 'b serves; a cannot be reached and may still announce')
   await server.start()
   await says('b', 'a serves; b stands by')
 })
@@ -272,6 +275,8 @@ test('a cluster that fails its health check gives the traffic away, and gets it 
     const { spec, ...object } = failover('a', 'b')
     await applyAll({ ...object, spec: { ...Object(spec), healthCheck, failback: 'manual' } })
     for (const { name } of clusters) await probed(name)
+    const { status } = await cluster('a').server.client.get(`${GLOBAL}/demo`)
+    assert.match(JSON.stringify(fieldAt(status, 'conditions')), /"reason":"failbackWithoutWitness"/)
     apps.a.status = 500
     const beganMs = performance.now()
     await told('a', '7')
@@ -401,6 +406,24 @@ test('pools that overlap are named in the ConfigurationState, until they are sha
 testStolenCluster(() => {
   const { server, program } = cluster('a')
   return { server, program, node: NODES[0] ?? '', address: '203.0.113.11', web: () => web('a'), arrive }
+})
+
+test('a cluster that is taken out of `clusters` stops announcing, also without the GlobalService, until it has another address', async () => {
+  const { client } = cluster('b').server
+  await applyAll(failover('a'))
+  await told('b', 'withdrawn')
+  await says('b', 'a serves; b is not one of its clusters')
+  await client.delete(secretFor(cluster('a')))
+  await reason('b', 'clusterUnreachable')
+  await client.delete(failover())
+  await sleep(1000) // nothing may happen
+  await told('b', 'withdrawn')
+  await client.patchStatus(service('demo'), { loadBalancer: { ingress: [{ ip: '192.0.2.1' }] } })
+  await told('b')
+  await client.patchStatus(service('demo'), { loadBalancer: { ingress: [{ ip: ADDRESS }] } })
+  await client.apply(secretFor(cluster('a')))
+  await applyAll(failover('a', 'b'))
+  await told('b', '2')
 })
 
 test('when the GlobalService is deleted, the Service is an ordinary one again', async () => {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../test/sim/clock.ts'
-import { conclude, type FleetSituation } from '../../fleet/outcome.ts'
+import { conclude, type FleetOutcome, type FleetSituation } from '../../fleet/outcome.ts'
 import type { MemberHealth } from '../../fleet/sighting.ts'
 import { parseIp } from '../../lib/ip.ts'
 import type { KubeObject, StatusWrite } from '../../lib/object.ts'
@@ -33,15 +33,17 @@ function at(version: string, service: KubeObject): KubeObject {
   return { ...service, metadata: { ...service.metadata, resourceVersion: version } }
 }
 
-function outcomeOf(health: MemberHealth, why: string, problems: FleetSituation['problems'] = new Map()) {
-  const member = { type: 'LoadBalancer', ips: [ADDRESS ?? assert.fail()], refusal: null, silence: null, probeAt: [] }
+const MEMBER = { type: 'LoadBalancer', ips: [ADDRESS], refusal: null, silence: null, probeAt: [] }
+const OWN = { member: MEMBER, endpoints: 1, isDrained: false }
+
+function outcomeOf(health: MemberHealth, why: string, fields: Partial<FleetSituation> = {}) {
   return conclude({
     service: SERVICE,
     self: 'a',
     members: SERVICE.clusters,
-    own: { member, endpoints: 1, isDrained: false },
+    own: OWN,
     said: new Map(),
-    problems,
+    problems: new Map(),
     sightings: new Map([
       ['a', { health: 'up', sinceMs: 0, why: '' }],
       ['b', { health, sinceMs: 0, why }],
@@ -51,6 +53,7 @@ function outcomeOf(health: MemberHealth, why: string, problems: FleetSituation['
     hasWitness: false,
     before: null,
     nowMs: 0,
+    ...fields,
   })
 }
 
@@ -96,7 +99,9 @@ test('the condition Ready names what is not published and the worst problem of a
   const writer = { status: (write: StatusWrite) => writes.push(write) }
   const results = new Results({ writer, leads: () => true, clock: new SimClock(), onDue: () => {} })
   results.write('default/demo', {
-    outcome: outcomeOf('up', '', new Map([['b', { code: 'clusterUnreachable', message: 'no way to b' }]])),
+    outcome: outcomeOf('up', '', {
+      problems: new Map([['b', { code: 'clusterUnreachable', message: 'no way to b' }]]),
+    }),
     object: object('GlobalService'),
     service: null,
     problems: [],
@@ -109,6 +114,49 @@ test('the condition Ready names what is not published and the worst problem of a
   assert.equal(textAt(condition, 'reason'), 'dnsUnreachable')
   assert.equal(textAt(condition, 'message'), 'no names\nno balancer\nno way to b')
 })
+
+/** The status that is written for this outcome. */
+function writtenFor(outcome: FleetOutcome): unknown {
+  const writes: StatusWrite[] = []
+  const writer = { status: (write: StatusWrite) => writes.push(write) }
+  const results = new Results({ writer, leads: () => true, clock: new SimClock(), onDue: () => {} })
+  results.write('default/demo', {
+    outcome,
+    object: object('GlobalService'),
+    service: null,
+    problems: [],
+    unpublished: [],
+  })
+  return writes[0]?.status
+}
+
+const FAILS = { health: 'down', sinceMs: 0, why: '' } as const
+const BY_HAND = { service: { ...SERVICE, failbackMs: 'manual' } } as const
+/** Name, what differs, and the conditions with their reasons. */
+const CONDITIONS: readonly (readonly [string, Partial<FleetSituation>, string])[] = [
+  ['a serves', {}, 'Ready True Ready'],
+  ['no endpoints', { members: ['a'], own: { ...OWN, endpoints: 0 } }, 'Ready False noClusterServes'],
+  [
+    'all fail their checks',
+    { sightings: new Map(['a', 'b'].map((name) => [name, FAILS])) },
+    'Ready False noClusterServes',
+  ],
+  ['failback by hand', BY_HAND, 'Ready True Ready, Warning True failbackWithoutWitness'],
+  [
+    'a later failback',
+    { service: { ...SERVICE, failbackMs: 1000 } },
+    'Ready True Ready, Warning True failbackWithoutWitness',
+  ],
+  ['failback by hand, with a witness', { ...BY_HAND, hasWitness: true }, 'Ready True Ready'],
+  ['failback by hand, with three clusters', { ...BY_HAND, members: ['a', 'b', 'c'] }, 'Ready True Ready'],
+]
+for (const [name, fields, expected] of CONDITIONS) {
+  test(`the conditions: ${name}: ${expected}`, () => {
+    const conditions = listAt(writtenFor(outcomeOf('up', '', fields)), 'conditions')
+    const words = conditions.map((one) => ['type', 'status', 'reason'].map((key) => textAt(one, key)).join(' '))
+    assert.equal(words.join(', '), expected)
+  })
+}
 
 test('the annotations of the Service are written once, and again if somebody removes them', () => {
   const writes: StatusWrite[] = []
