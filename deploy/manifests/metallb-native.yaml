@@ -1335,8 +1335,8 @@ spec:
                 description: Name of this cluster.
                 type: string
               conditions:
-                description: Ready is False if something is wrong. Its reason is a
-                  code of docs/errors.md.
+                description: Ready is False if something is wrong, and there is a
+                  Warning if something may go wrong. Their reasons are codes of docs/errors.md.
                 items:
                   description: A condition.
                   properties:
@@ -1371,6 +1371,11 @@ spec:
                 description: Number of endpoints here that can serve.
                 minimum: 0
                 type: integer
+              leaderSince:
+                description: The acquireTime of the Lease of the fleet controller
+                  that has confirmed this status. After an outage, the other clusters
+                  wait until both are the same.
+                type: string
               members:
                 description: What this cluster sees of each cluster.
                 items:

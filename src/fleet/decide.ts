@@ -37,13 +37,13 @@ export type FleetDecision = FleetMemory &
   Readonly<{
     /** All members in their order. */
     choices: readonly Choice[]
-    /** The clusters that clients reach, as far as we can see. */
-    serving: readonly string[]
   }>
 
 export type FleetScene = Omit<FleetView, 'lastWords'> &
   Readonly<{
     service: Pick<GlobalService, 'policy' | 'failbackMs'>
+    /** By cluster: what it said before it was lost, and has not confirmed since. Its routes may still be so. */
+    unconfirmed?: FleetView['reports']
     /** The last decision; null: there was none. */
     before: FleetMemory | null
     /** On a monotonic clock. */
@@ -74,12 +74,13 @@ export function decide(scene: FleetScene): FleetDecision {
     lastWords: view.lastWords,
     isolatedMs: isolatedAt(view),
     choices,
-    serving: servingOf(choices),
   }
 }
 
-function lastWordsIn({ reports, before, nowMs }: FleetScene): FleetView['lastWords'] {
-  const heard = [...reports].map(([name, { rank, isDrained }]) => [name, { rank, isDrained, atMs: nowMs }] as const)
+function lastWordsIn({ reports, unconfirmed, before, nowMs }: FleetScene): FleetView['lastWords'] {
+  const heard = [...(unconfirmed ?? []), ...reports].map(
+    ([name, { rank, isDrained }]) => [name, { rank, isDrained, atMs: nowMs }] as const,
+  )
   return new Map([...(before?.lastWords ?? []), ...heard])
 }
 
@@ -129,14 +130,19 @@ function isHandingOver({ service, members, before, others }: Situation): boolean
  */
 function isStandIn(rank: number, situation: Situation): boolean {
   const { service, self, reports, others, lastWords, before } = situation
-  const better = others
-    .map((other) => ({ ...other, last: lastWords.get(other.name)?.rank ?? rankIn('holding', other.name, situation) }))
-    .filter(({ name, last }) => last < rank && lastWords.get(name)?.rank !== null)
   const stoodIn = before?.route.announces === true && before.route.rank === 0
   const seesFail = (by: string, name: string) => reports.get(by)?.sightings.get(name)?.health === 'down'
+  // When its API server is back, its speakers may learn of its new rank half a minute later than we do.
+  const isLate = (name: string) => stoodIn && seesFail(self, name)
+  const lastOf = (name: string) =>
+    (isLate(name) ? null : lastWords.get(name)?.rank) ?? rankIn('holding', name, situation)
+  const better = others
+    .map((other) => ({ ...other, last: lastOf(other.name) }))
+    .filter(({ name, last }) => last < rank && lastWords.get(name)?.rank !== null)
   // Only what we see ourselves counts: another cluster may lie about it.
   const isStuck = ({ name, flaw }: Choice) =>
-    !reports.has(name) && (seesFail(self, name) || (stoodIn && (flaw !== null || service.failbackMs !== 0)))
+    isLate(name) ||
+    (!reports.has(name) && (seesFail(self, name) || (stoodIn && (flaw !== null || service.failbackMs !== 0))))
   const fine = better.filter((other) => other.flaw === null && !isStuck(other))
   return better.some((stuck) => {
     return isStuck(stuck) && !fine.some(({ name, last }) => seesFail(name, stuck.name) || last < stuck.last)
@@ -187,10 +193,4 @@ function holds(situation: Situation): boolean {
   // Two hold it after a link was cut, or when a lost cluster comes back, which then gives way.
   if (holders.some(({ name }) => before.isRestored || (isPreferred(name) && isFineFor(name, RETURN_MS)))) return false
   return failbackMs === 'manual' || !preferred.some((name) => isFineFor(name, failbackMs))
-}
-
-/** Routers send traffic to the lowest rank. */
-function servingOf(members: readonly Choice[]): readonly string[] {
-  const best = members.reduce((least, { rank }) => Math.min(least, rank ?? least), Number.POSITIVE_INFINITY)
-  return members.flatMap(({ name, rank }) => (rank === best ? name : []))
 }

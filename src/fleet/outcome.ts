@@ -6,8 +6,9 @@ import { type Choice, choicesOf, decide, type FleetDecision, type FleetMemory, l
 import type { GlobalService } from './global-service.ts'
 import { holdsAddress, type MemberProblem, type OwnMember, ownProblem, sharedProblem } from './problems.ts'
 import type { ClusterReport, FleetStatus } from './report.ts'
+import { type ServiceProblem, warningsOf } from './service-problems.ts'
 import { type Target, targetsOf } from './targets.ts'
-import { whyServing } from './why.ts'
+import { wellServing, whyServing } from './why.ts'
 
 export type FleetSituation = Readonly<{
   service: GlobalService
@@ -17,6 +18,8 @@ export type FleetSituation = Readonly<{
   own: Readonly<{ member: OwnMember | null; endpoints: number; isDrained: boolean }>
   /** What the other members say, by cluster; only of those whose word counts. */
   said: ReadonlyMap<string, FleetStatus>
+  /** What others said before they were lost, and have not confirmed since. */
+  unconfirmed?: FleetSituation['said']
   /** What is wrong with the other members. */
   problems: ReadonlyMap<string, MemberProblem>
   /** What we see of each member. */
@@ -39,6 +42,10 @@ export type FleetOutcome = Readonly<{
   hasService: boolean
   route: FleetRoute
   status: FleetStatus
+  /** Clients reach a cluster that is known to serve. */
+  isServed: boolean
+  /** What works now, and may go wrong. */
+  warnings: readonly ServiceProblem[]
   /** All members in their order. */
   choices: readonly Choice[]
   /** Where names and balancers send clients. */
@@ -56,19 +63,22 @@ export function conclude(scene: FleetSituation): FleetOutcome {
   const isSilent = !isHeld || own.member?.silence !== null
   // Without the address, or a node that announces it, the endpoints serve nobody.
   const ours = { ...report, endpoints: isSilent ? 0 : own.endpoints, rank: before ? rankIn(before.route) : 0 }
-  const heard = [...said].map(([cluster, { report: theirs }]) => [cluster, inOrder(theirs, scene)] as const)
   const view = {
     self,
     members,
     hasWitness,
     service,
-    reports: new Map([...heard, ...(isMember ? [[self, ours] as const] : [])]),
+    reports: new Map([...reportsIn(said, scene), ...(isMember ? [[self, ours] as const] : [])]),
   }
-  const decision = isMember ? decide({ ...view, before, nowMs }) : null
+  const decision = isMember
+    ? decide({ ...view, unconfirmed: reportsIn(scene.unconfirmed, scene), before, nowMs })
+    : null
   const choices = decision?.choices ?? choicesOf({ ...view, lastWords: new Map() })
-  const isServed = [...said.values()].some(({ report: { rank } }) => rank !== null)
+  // A cluster that was left out withdraws when a member announces, and does not begin again when it loses sight of that.
+  const isRelieved =
+    before?.route.announces === false || [...said.values()].some(({ report: { rank } }) => rank !== null)
   const route: FleetRoute =
-    decision?.route ?? (isServed ? { announces: false } : { announces: true, rank: lastRank(members) })
+    decision?.route ?? (isRelieved ? { announces: false } : { announces: true, rank: lastRank(members) })
   const targets = targetsOf({ service, choices, addresses })
   const serving = servingOf({ service, said, choices, targets, decision })
   const problem = isMember ? (ownProblem(service, own) ?? sharedProblem(self, service, addresses)) : null
@@ -96,6 +106,8 @@ export function conclude(scene: FleetSituation): FleetOutcome {
     hasService: isMember || isHeld,
     route,
     status,
+    isServed: wellServing(serving, standings).length > 0,
+    warnings: warningsOf(scene),
     choices,
     targets,
     reports,
@@ -108,9 +120,22 @@ type Conclusion = Pick<FleetSituation, 'service' | 'said'> &
 
 /** With one address for all, routers decide. Otherwise names and balancers do. */
 function servingOf({ service, said, choices, targets, decision }: Conclusion): readonly string[] {
-  if (service.address) return decision?.serving ?? [...said.values()][0]?.serving ?? []
+  if (service.address) return decision ? routedTo(choices, said) : ([...said.values()][0]?.serving ?? [])
   const served = new Set(choices.filter(({ flaw }) => flaw !== 'withoutEndpoints').map(({ name }) => name))
   return targets.flatMap(({ cluster, isServing }) => (isServing && served.has(cluster) ? cluster : []))
+}
+
+/** Routers send traffic to the lowest rank, also that of a stand-in. If that cluster fails, any route that we do not see wins. */
+function routedTo(choices: readonly Choice[], said: FleetSituation['said']): readonly string[] {
+  const rankOf = ({ name, rank }: Choice) => (rank === null ? NaN : (said.get(name)?.report.rank ?? rank))
+  const lowest = Math.min(...choices.map(rankOf).filter(Number.isFinite))
+  const best = choices.filter((choice) => rankOf(choice) === lowest)
+  const isOpen = best.every(({ flaw }) => flaw === 'failing') && choices.some(({ flaw }) => flaw === 'unknown')
+  return isOpen ? [] : best.map(({ name }) => name)
+}
+
+function reportsIn(said: FleetSituation['said'] | undefined, scene: FleetSituation): FleetOutcome['reports'] {
+  return new Map([...(said ?? [])].map(([cluster, { report }]) => [cluster, inOrder(report, scene)]))
 }
 
 /** However low the rank is that a cluster says it has, its place in the order counts. */

@@ -17,6 +17,7 @@ const CASES: readonly (readonly [GlobalService['failbackMs'], string, readonly F
   [0, 'b', [{ code: 'clusterUnreachable', ...FAILING }, FINE], 'b serves; a fails the health check (status 500)'],
   [0, 'b', [{ code: 'clusterUnreachable', flaw: 'unknown' }, FINE], 'b serves; a cannot be reached and may serve, too'],
   [0, '', [{ flaw: 'withoutEndpoints' }, { flaw: 'withoutEndpoints' }], 'no cluster serves; a and b have no endpoints'],
+  [0, 'ab', [FAILING, FINE], 'b serves; a gets traffic, but fails the health check (status 500)'],
   ['manual', 'b', [FINE, FINE, FINE], 'b serves; a can serve again and waits for its failback; c stands by'],
   [60_000, 'b', [FINE, FINE], 'b serves; a can serve again and waits for its failback'],
   [0, 'a', [FINE, { code: 'clocksDiffer' }], 'a serves; b stands by'],
@@ -27,6 +28,6 @@ for (const [failbackMs, serving, members, expected] of CASES) {
     const standings = members.map((fields, index): Standing => {
       return { cluster: 'abc'[index] ?? '', flaw: null, why: '', code: null, ...fields }
     })
-    assert.equal(whyServing({ policy: 'failover', failbackMs }, serving.split(''), standings), expected)
+    assert.equal(whyServing({ address: null, failbackMs }, serving.split(''), standings), expected)
   })
 }

@@ -24,19 +24,30 @@ const CODES: Readonly<Partial<Record<MemberCode, Clause>>> = {
   notApplied: ['lacks the GlobalService', 'lack the GlobalService'],
 }
 
-/** `members` are in the order of preference. */
+/** Those of the clusters that clients reach against which nothing speaks but a drain. */
+export function wellServing(reached: readonly string[], members: readonly Standing[]): readonly string[] {
+  return reached.filter((name) => !members.some(({ cluster, flaw }) => cluster === name && isDoubtful(flaw)))
+}
+
+function isDoubtful(flaw: MemberFlaw): boolean {
+  return flaw === 'unknown' || flaw === 'failing'
+}
+
+/** Clients are led to the clusters `reached`. `members` are in the order of preference. */
 export function whyServing(
-  service: Pick<GlobalService, 'policy' | 'failbackMs'>,
-  serving: readonly string[],
+  service: Pick<GlobalService, 'address' | 'failbackMs'>,
+  reached: readonly string[],
   members: readonly Standing[],
 ): string {
-  const names =
-    serving.length === 0 ? 'no cluster serves' : `${list(serving)} ${serving.length === 1 ? 'serves' : 'serve'}`
+  const serving = wellServing(reached, members)
+  const none = members.some(({ flaw }) => isDoubtful(flaw)) ? 'no cluster is known to serve' : 'no cluster serves'
+  const names = serving.length === 0 ? none : `${list(serving)} ${serving.length === 1 ? 'serves' : 'serve'}`
   const first = members.findIndex(({ cluster }) => serving.includes(cluster))
   const clauses = new Map<string, { clause: Clause; clusters: string[] }>()
   for (const [index, member] of members.entries()) {
     if (serving.includes(member.cluster)) continue
-    const clause = clauseOf(member, index < first ? service.failbackMs : 0)
+    const why = clauseOf(member, index < first ? service.failbackMs : 0)
+    const clause = withTraffic(why, reached.includes(member.cluster), service.address !== null)
     const known = clauses.get(clause[0])
     if (known) known.clusters.push(member.cluster)
     else clauses.set(clause[0], { clause, clusters: [member.cluster] })
@@ -47,13 +58,24 @@ export function whyServing(
   return [names, ...others].join('; ')
 }
 
+const UNREACHED: Clause = ['cannot be reached', 'cannot be reached']
+
+/** Adds whether clients are led there all the same, or may be. */
+function withTraffic(why: Clause, isReached: boolean, isShared: boolean): Clause {
+  if (isReached) return [`gets traffic, but ${why[0]}`, `get traffic, but ${why[1]}`]
+  if (why !== UNREACHED) return why
+  // Its routes may stand, and its own DNS server may name it.
+  const doubt = `${why[0]} and ${isShared ? 'may still announce' : 'may serve, too'}`
+  return [doubt, doubt]
+}
+
 /** `failbackMs` is 0 for a cluster that is not preferred to the one that serves. */
 function clauseOf({ flaw, why, code }: Standing, failbackMs: GlobalService['failbackMs']): Clause {
   const known = code && CODES[code]
   if (known) return known
   switch (flaw) {
-    case 'unknown': // its routes may stand
-      return ['cannot be reached and may serve, too', 'cannot be reached and may serve, too']
+    case 'unknown':
+      return UNREACHED
     case 'withoutEndpoints':
       return ['has no endpoints', 'have no endpoints']
     case 'failing':

@@ -95,6 +95,11 @@ export class LeaderElection {
     return this.#state.record?.holder ?? ''
   }
 
+  /** When the holder last began to lead, as the Lease has it; '' if that is unknown. */
+  get acquireTime(): string {
+    return this.#state.record?.acquireTime ?? ''
+  }
+
   /** Releases the Lease, if it is ours, and ends. A leader must have finished its writes before. */
   async stop(): Promise<void> {
     this.#apply({ type: 'stop', atMs: this.#options.bootMs() })
@@ -173,7 +178,7 @@ export class LeaderElection {
     const renews = over?.holder === identity
     const transitions = over ? Math.min(over.transitions + (renews ? 0 : 1), MOST_TRANSITIONS) : 0
     try {
-      const acquireTime = (renews && over.acquireTime) || this.#now()
+      const acquireTime = (renews && this.#state.role === 'leader' && over.acquireTime) || this.#now()
       const answer = await this.#write(over, { holder: identity, durationMs: DURATION_MS, transitions, acquireTime })
       this.#apply({ type: 'written', record: recordOf(answer), sentMs, atMs: bootMs() })
     } catch (thrown) {

@@ -1016,6 +1016,9 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
            "type": "integer",
            "minimum": 0
           },
+          "leaderSince": {
+           "type": "string"
+          },
           "members": {
            "type": "array",
            "items": {

@@ -280,7 +280,7 @@ export type GlobalServiceStatus = Readonly<{
   announces?: boolean
   /** Name of this cluster. */
   cluster?: string
-  /** Ready is False if something is wrong. Its reason is a code of docs/errors.md. */
+  /** Ready is False if something is wrong, and there is a Warning if something may go wrong. Their reasons are codes of docs/errors.md. */
   conditions?: readonly Readonly<{
     /** When the status of the condition last changed. */
     lastTransitionTime?: string
@@ -299,6 +299,8 @@ export type GlobalServiceStatus = Readonly<{
   drained?: boolean
   /** Number of endpoints here that can serve. */
   endpoints?: number
+  /** The acquireTime of the Lease of the fleet controller that has confirmed this status. After an outage, the other clusters wait until both are the same. */
+  leaderSince?: string
   /** What this cluster sees of each cluster. */
   members?: readonly Readonly<{
     /** Addresses of its Service. */

@@ -25,6 +25,7 @@ import { testStolenCluster } from './stolen-cluster-cases.ts'
 const ADDRESS = '203.0.113.10'
 const SERVICES = '/api/v1/namespaces/default/services'
 const DEFINITIONS = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions'
+const LEASE = '/apis/coordination.k8s.io/v1/namespaces/metallb-system/leases/metallb-fleet'
 const GLOBAL = '/apis/fleet.metallb.io/v1alpha1/namespaces/default/globalservices'
 
 type Cluster = { readonly name: string; readonly server: ApiServer; program: ClusterProgram }
@@ -142,6 +143,8 @@ async function says(name: string, message: string): Promise<unknown> {
 
 const condition = (one: Manifest | undefined) => [fieldAt(one, 'status', 'conditions')].flat()[0]
 
+const microTime = () => new Date().toISOString().replace('Z', '000Z')
+
 const isUp = (one: unknown) => fieldAt(one, 'health') === 'Up'
 
 function isProbed(one: Manifest | undefined): boolean {
@@ -249,12 +252,29 @@ test('a cluster without endpoints does not serve, and without any that does, the
   await says('b', 'a serves; b stands by')
 })
 
-test('a cluster whose API server is away is named, and read again when it is back', async () => {
-  const { server } = cluster('a')
-  await server.kill()
+test('a cluster whose API server is away is named; when it is back, its status counts once its new leader has written it', async () => {
+  const [one, { program }] = [cluster('a'), cluster('b')]
+  const { server } = one
+  await Promise.all([server.kill(), one.program.kill()])
   assert.match(await reason('b', 'clusterUnreachable'), /^cluster a cannot be reached: /)
   await says('b', 'b serves; a cannot be reached and may still announce')
+  const seen = program.lines.length
   await server.start()
+  // A leader that has not written yet.
+  const acquireTime = microTime()
+  const renew = async () => {
+    const body = { spec: { holderIdentity: '', acquireTime, renewTime: microTime() } }
+    await server.client.request('PATCH', LEASE, { body, type: 'application/merge-patch+json' })
+    await sleep(200)
+    return program.lines.slice(seen).find(({ msg }) => msg === 'cluster a can be read again')
+  }
+  await until(renew, () => program.lastWords(), 30_000)
+  await renew()
+  assert.deepEqual(
+    program.lines.slice(seen).filter(({ event }) => event === 'trafficMoved'),
+    [],
+  )
+  one.program = start('a', server)
   await says('b', 'a serves; b stands by')
 })
 

@@ -104,8 +104,8 @@ export class FleetModel {
     if (member) member.isLost = false
     const before = this.decisions.get(name)
     if (before && route) {
-      const { choices, serving } = before
-      this.decisions.set(name, { route, choices, serving, fineSinceMs: new Map(), isRestored: true })
+      const { choices } = before
+      this.decisions.set(name, { route, choices, fineSinceMs: new Map(), isRestored: true })
     }
   }
 

@@ -69,6 +69,11 @@ export class Replica {
     return this.#lease.holder
   }
 
+  /** When the leader began to lead, as the Lease has it. */
+  get leaderSince(): string {
+    return this.#lease.acquireTime
+  }
+
   /** Whether this replica surely leads now. */
   mayWrite(): boolean {
     return !this.#isLeaving && this.#lease.mayWrite()

@@ -88,7 +88,7 @@ function zoneIn(dns: DnsSetup, zone: string, self: string): DnsZoneDocument {
   return { zone, delegation: delegationOf(zone, dns), forward: forwardBlockOf(zone, dns, self) }
 }
 
-function serviceOf({ service, choices, status, reports }: FleetOutcome): FleetServiceDocument {
+function serviceOf({ service, choices, status, reports, warnings }: FleetOutcome): FleetServiceDocument {
   const { namespace, name, address, hostnames, policy } = service
   const { serving, message, problems, report, addresses } = status
   return {
@@ -99,6 +99,7 @@ function serviceOf({ service, choices, status, reports }: FleetOutcome): FleetSe
     policy,
     serving,
     message,
+    warnings: warnings.map((warning) => warning.message),
     members: choices.map(({ name: cluster, flaw }): FleetMemberDocument => {
       const sighting = report.sightings.get(cluster)
       const said = reports.get(cluster)

@@ -43,6 +43,8 @@ export type FleetServiceDocument = Readonly<{
   serving: readonly string[]
   /** One sentence: who serves, and why not the others. */
   message: string
+  /** What works now, and may go wrong. */
+  warnings?: readonly string[]
   members: readonly FleetMemberDocument[]
 }>
 

@@ -105,6 +105,12 @@ export class Fleet {
     this.change(null)
   }
 
+  /** Our own objects were read anew since this replica began to lead, at this `acquireTime` of its Lease. */
+  confirm(leaderSince: string): void {
+    this.#options.results.confirm(leaderSince)
+    this.change(null)
+  }
+
   /** `key` is `namespace/name`; null: anything may have changed. */
   change(key: string | null): void {
     const { own, others } = this.#options
@@ -172,13 +178,14 @@ export class Fleet {
     entry.seen = scene.sightings
     entry.addresses = scene.addresses
     this.#publish(key, outcome)
-    const { publishers } = this.#options
+    const { publishers, prober, self } = this.#options
     if (!entry.isOurs) {
       results.release(key, own.service(key))
       return this.#probe(key, probed)
     }
     const unpublished = publishers.flatMap((publisher) => publisher.problemOf(key) ?? [])
-    results.write(key, { outcome, object, service: own.service(key), problems, unpublished })
+    const isConfirmed = !probed.has(self) || (prober.sighting(memberKey(key, self))?.health ?? 'unknown') !== 'unknown'
+    results.write(key, { outcome, object, service: own.service(key), problems, unpublished, isConfirmed })
     return this.#probe(key, probed)
   }
 
@@ -225,18 +232,17 @@ export class Fleet {
     const { member, endpoints } = own.member(key, service)
     const shared = [...(service.address ? [service.address] : []), ...(member?.ips ?? [])]
     const asked = { key, fingerprints, shared, addresses: entry.addresses }
-    const { said, problems, places, addresses } = hear(this.#options, asked, strangers)
+    const { places, addresses, ...heard } = hear(this.#options, asked, strangers)
     const probed = probedMembers(service, new Map([...places, [self, member?.probeAt ?? []]]))
     const scene: FleetSituation = {
       service,
       self,
       members,
       own: { member, endpoints, isDrained: object.metadata.annotations[DRAIN] === 'true' },
-      said,
-      problems,
+      ...heard,
       sightings: new Map(
         members.map((name) => {
-          const report = name === self ? { endpoints } : said.get(name)?.report
+          const report = name === self ? { endpoints } : heard.said.get(name)?.report
           return [
             name,
             this.#see(memberKey(key, name), {

@@ -14,6 +14,7 @@ import type { WatchedResource } from '../../kube/source.ts'
 import { type Clock, within } from '../../lib/clock.ts'
 import { formatIp, type Ip } from '../../lib/ip.ts'
 import type { ObjectEvent } from '../../lib/object.ts'
+import { supervise } from '../../lib/supervise.ts'
 import { fieldsOf } from '../../lib/unchecked.ts'
 import type { DaemonBase, Startable } from '../daemon/daemon.ts'
 import type { OpenApi } from '../daemon/open-api.ts'
@@ -75,6 +76,12 @@ export function openReplica(flags: FleetFlags, around: Around): Startable & Read
       onLead() {
         log.info('leading', { leader: podOf(replica.leader) })
         fleet.begin()
+        // After an outage of the API server, the watches may pause for longer than the Lease.
+        const { leaderSince, source } = replica
+        supervise(
+          'reading our own cluster again',
+          source.refresh().then(() => fleet.confirm(leaderSince)),
+        )
       },
       // Another replica decides now. If this one leads again, what it wanted to write would be out of date.
       onFollow: () => writer.drop(),

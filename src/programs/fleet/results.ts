@@ -13,7 +13,7 @@ import { formatIp } from '../../lib/ip.ts'
 import { type KubeObject, refOf, type StatusWrite } from '../../lib/object.ts'
 import type { Problem } from '../../lib/problem.ts'
 import { type Fields, fieldsOf, isRecord, listAt, textAt } from '../../lib/unchecked.ts'
-import { FLEET_ADDRESS, FLEET_RANK, fleetRankText } from '../../model/fleet.ts'
+import { FLEET_ADDRESS, FLEET_RANK, fleetRankText, fleetRouteOf } from '../../model/fleet.ts'
 import { sentenceOf } from '../daemon/problem-log.ts'
 
 export type ResultsOptions = Readonly<{
@@ -34,9 +34,13 @@ export type FleetResult = Readonly<{
   problems: readonly Problem[]
   /** Why clients may not learn of the decision. */
   unpublished: readonly ServiceProblem[]
+  /** This process has found out the health of our own member, and does not repeat what an earlier one wrote. */
+  isConfirmed?: boolean
 }>
 
 type Flaw = Problem | MemberProblem | ServiceProblem
+
+type Content = Readonly<{ fields: Fields; flaws: readonly Flaw[]; warnings: readonly Flaw[] }>
 
 /** What was handed to the writer last for an object, and the version of the object at that time. */
 type Handed = Readonly<{ value: Fields; version: string; atMs: number }>
@@ -50,6 +54,7 @@ export class Results {
   readonly #annotations = new Map<string, Handed>()
   /** GlobalServices whose next write has to wait. */
   readonly #due = new Map<string, Readonly<{ atMs: number; timer: Timer }>>()
+  #leaderSince = ''
 
   constructor(options: ResultsOptions) {
     this.#options = options
@@ -59,9 +64,15 @@ export class Results {
   begin(): void {
     this.#statuses.clear()
     this.#annotations.clear()
+    this.#leaderSince = ''
   }
 
-  write(key: string, { outcome, object, service, problems, unpublished }: FleetResult): void {
+  /** From now on, each status says that it is from the leader whose Lease has this `acquireTime`. */
+  confirm(leaderSince: string): void {
+    this.#leaderSince = leaderSince
+  }
+
+  write(key: string, { outcome, object, service, problems, unpublished, isConfirmed }: FleetResult): void {
     const { route, hasService, service: wanted } = outcome
     const address = hasService && wanted.address ? formatIp(wanted.address) : null
     this.#annotate(key, service, {
@@ -69,20 +80,22 @@ export class Results {
       [FLEET_RANK]: address === null ? null : fleetRankText(route),
     })
     const worst = worstOf(outcome.status.problems)
-    const { serving, message } = outcome.status
-    const idle: readonly ServiceProblem[] = serving.length > 0 ? [] : [{ code: 'noClusterServes', message }]
+    const { isServed, warnings, status } = outcome
+    const idle: readonly ServiceProblem[] = isServed ? [] : [{ code: 'noClusterServes', message: status.message }]
     const flaws = [...problems, ...unpublished, ...(worst ? [worst[1]] : []), ...idle]
-    this.#say(key, object, { fields: statusOf(outcome.status), flaws })
+    const leaderSince = (isConfirmed && this.#leaderSince) || textAt(object['status'], 'leaderSince') || null
+    this.#say(key, object, { fields: { ...statusOf(status), leaderSince }, flaws, warnings })
   }
 
   /** The GlobalService has errors, and there was no valid version. */
   refuse(key: string, object: KubeObject, problems: readonly Problem[]): void {
-    this.#say(key, object, { fields: {}, flaws: problems })
+    this.#say(key, object, { fields: {}, flaws: problems, warnings: [] })
   }
 
-  /** The GlobalService is gone. */
+  /** The GlobalService is gone. A Service that has left the shared address to others must not announce it again. */
   release(key: string, service: KubeObject | null): void {
     this.#statuses.delete(key)
+    if (service && keepsWithdrawn(service)) return
     this.#annotate(key, service, { [FLEET_ADDRESS]: null, [FLEET_RANK]: null })
     if (!service) this.#annotations.delete(key)
   }
@@ -100,13 +113,15 @@ export class Results {
   }
 
   /** The worst flaw comes first. */
-  #say(key: string, object: KubeObject, { fields, flaws }: Readonly<{ fields: Fields; flaws: readonly Flaw[] }>): void {
+  #say(key: string, object: KubeObject, { fields, flaws, warnings }: Content): void {
     const { leads, clock, writer } = this.#options
     if (!leads()) return
     const handed = this.#statuses.get(key)
     const version = object.metadata.resourceVersion ?? ''
     const now = handed?.version === version ? handed.value : fieldsOf(object['status'])
-    const status = { ...fields, conditions: [readyCondition(now, flaws, clock.wallMs())] }
+    const ready = { type: 'Ready', status: flaws.length > 0 ? 'False' : 'True', flaws }
+    const warning = warnings.length > 0 ? [{ type: 'Warning', status: 'True', flaws: warnings }] : []
+    const status = { ...fields, conditions: [ready, ...warning].map((one) => conditionOf(now, one, clock.wallMs())) }
     if (isDeepStrictEqual(present(now), present(status))) return
     const isNews = !isDeepStrictEqual(withoutReasons(now), withoutReasons(status))
     const nowMs = clock.monotonicMs()
@@ -130,13 +145,19 @@ export class Results {
   }
 }
 
+function keepsWithdrawn({ metadata, status }: KubeObject): boolean {
+  const isShared = (entry: unknown) => textAt(entry, 'ip') === metadata.annotations[FLEET_ADDRESS]
+  return !fleetRouteOf(metadata).announces && listAt(status, 'loadBalancer', 'ingress').some(isShared)
+}
+
+type Finding = Readonly<{ type: string; status: string; flaws: readonly Flaw[] }>
+
 /** `said` is the status so far. Each flaw has a line in the message, and the first one is the reason. */
-function readyCondition(said: Fields, flaws: readonly Flaw[], wallMs: number): Fields {
-  const status = flaws.length > 0 ? 'False' : 'True'
-  const before = listAt(said, 'conditions').find((one) => textAt(one, 'type') === 'Ready')
+function conditionOf(said: Fields, { type, status, flaws }: Finding, wallMs: number): Fields {
+  const before = listAt(said, 'conditions').find((one) => textAt(one, 'type') === type)
   const since = textAt(before, 'status') === status ? textAt(before, 'lastTransitionTime') : ''
   return {
-    type: 'Ready',
+    type,
     status,
     reason: flaws[0]?.code ?? 'Ready',
     message: flaws.map((flaw) => ('severity' in flaw ? sentenceOf(flaw) : flaw.message)).join('\n'),

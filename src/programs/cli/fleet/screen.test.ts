@@ -177,3 +177,11 @@ const plain = { width: 100, paint: (_: unknown, text: string) => text }
 for (const [name, changes, expected] of SCREENS) {
   test(name, () => assert.equal(fleetScreen({ ...FINE, ...changes }, NOW_MS, plain).text, expected))
 }
+
+test('nobody says of a cluster that cannot be seen that it does not serve, and a warning stands by the witness', () => {
+  const members = [member('a', { ...DOWN, health: 'unknown', flaw: 'unknown' }), member('b', { flaw: 'failing' })]
+  const services = [{ ...SHOP, serving: ['b'], members, warnings: ['give both a witness'] }]
+  const { text } = fleetScreen({ ...FINE, witness: null, services }, NOW_MS, plain)
+  assert.match(text, /a may still announce\n +b gets traffic with/)
+  assert.match(text, /WITNESS .*\n +default\/shop: give both a witness\n/)
+})

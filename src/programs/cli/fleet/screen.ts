@@ -53,11 +53,13 @@ function isInTrouble({ flaw, health, problem }: FleetMemberDocument): boolean {
 }
 
 /** `a serves with 3 endpoints, up for 3 d`. */
-function memberLine({ serving }: FleetServiceDocument, member: FleetMemberDocument, nowMs: number): string {
+function memberLine({ serving, address }: FleetServiceDocument, member: FleetMemberDocument, nowMs: number): string {
   const { cluster, health, sinceMs, flaw, announces, addresses, endpoints, problem } = member
   const at = addresses.length === 0 ? '' : ` at ${list(addresses)}`
   const idle = isInTrouble(member) ? 'does not serve' : announces ? 'stands by' : 'does not announce'
-  const does = `${serving.includes(cluster) ? 'serves' : idle}${at}`
+  const unseen = address === '' ? 'may serve' : 'may still announce'
+  const reached = flaw === 'failing' || flaw === 'unknown' ? 'gets traffic' : 'serves'
+  const does = `${serving.includes(cluster) ? reached : flaw === 'unknown' ? unseen : idle}${at}`
   const counted = endpoints === null ? '' : ` with ${count(endpoints, 'endpoint')}`
   const facts = [
     `${cluster} ${flaw === 'withoutEndpoints' ? 'has no endpoints' : does + counted}`,
@@ -86,11 +88,14 @@ function clusters({ clusters: rows }: FleetDocument, nowMs: number): ScreenSecti
   }
 }
 
-function witness({ witness: seen, clusters: rows }: FleetDocument): ScreenSection {
+function witness({ witness: seen, clusters: rows, services: all }: FleetDocument): ScreenSection {
   const title = 'WITNESS'
   if (!seen) {
     const risk = rows.length === 2 ? 'none: a cluster that is cut off takes the other one for lost' : 'none'
-    return { title, summary: risk, items: [] }
+    const rest = all.flatMap(({ namespace, name, warnings = [] }) =>
+      warnings.map((text) => `${namespace}/${name}: ${text}`),
+    )
+    return { title, summary: risk, items: [], rest: rest.slice(0, MOST_FINE) }
   }
   if (seen.isReached) return { title, summary: `${seen.address} answers`, items: [] }
   const sentences = ['If others reach it, this cluster is cut off, and its view of the other clusters does not count.']

@@ -36,6 +36,8 @@ function outcomeOf(self: string): FleetOutcome {
     },
     members: ['a', 'b'],
     memory: null,
+    isServed: true,
+    warnings: [],
     hasService: true,
     route: { announces: true, rank: 0 },
     status: { report, serving: [self], message: '', probeAt: [], addresses: new Map(), problems: new Map() },

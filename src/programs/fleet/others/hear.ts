@@ -19,6 +19,8 @@ type Asked = Readonly<{
 export type HeardOfOthers = Readonly<{
   /** By cluster; only of those whose word counts. */
   said: ReadonlyMap<string, FleetStatus>
+  /** Of those that are back, and have not written their status since. */
+  unconfirmed: ReadonlyMap<string, FleetStatus>
   problems: ReadonlyMap<string, MemberProblem>
   /** Where to probe them, also if they cannot be reached any more. */
   places: ReadonlyMap<string, readonly string[]>
@@ -33,6 +35,7 @@ export function hear(
   clusters: readonly string[],
 ): HeardOfOthers {
   const said = new Map<string, FleetStatus>()
+  const unconfirmed = new Map<string, FleetStatus>()
   const problems = new Map<string, MemberProblem>()
   const places = new Map<string, readonly string[]>()
   const addresses = new Map<string, readonly Ip[]>()
@@ -51,7 +54,8 @@ export function hear(
     const admitted = admit({ cluster: name, shared, ...named }, borders)
     places.set(name, admitted.places)
     addresses.set(name, admitted.addresses)
-    if (counts && cluster?.isAlive) said.set(name, status)
+    const words = cluster?.confirms(key) ? said : unconfirmed
+    if (counts && cluster?.isAlive) words.set(name, status)
     if (!access && !cluster?.isAlive) continue // it has just been connected
     const refused = access ? null : admitted.refused
     const problem =
@@ -64,7 +68,7 @@ export function hear(
       })
     if (problem) problems.set(name, problem)
   }
-  return { said, problems, places, addresses }
+  return { said, unconfirmed, problems, places, addresses }
 }
 
 function wrongCluster(name: string, found: string): MemberProblem {

@@ -39,11 +39,14 @@ const LEAST_BYTES = 2 ** 14
 /** Namespace, name and version of an object, and a range of addresses. */
 const LONGEST_KEY = 400
 const LONGEST_RANGE = 100
+const LONGEST_TIME = 40
 
 /** A GlobalService of another cluster. */
 export type Said = Readonly<{
   /** Null: it has no status yet. */
   status: FleetStatus | null
+  /** The `acquireTime` of the Lease under which the status was written; '': its release does not say so. */
+  leaderSince: string
   /** Of its spec. */
   fingerprints: Fingerprints
   /** With its spec, if that has names; null: it has none. */
@@ -68,6 +71,10 @@ export class OtherCluster {
   readonly #closing = new AbortController()
   readonly #said = new Map<string, Said>()
   readonly #pools = new Map<string, KubeObject>()
+  /** GlobalServices whose status was written by a leader that we have seen since the contact was made. */
+  readonly #confirmed = new Set<string>()
+  /** The `acquireTime` of its Lease. */
+  #leaderSince = ''
   #liveness
   /** What was read is not older than the last time when this cluster could not be reached. */
   #isFresh = false
@@ -156,6 +163,11 @@ export class OtherCluster {
     return this.#said.get(service)
   }
 
+  /** Whether its status of a GlobalService counts. After an outage, its API server has an old one until the leader writes. */
+  confirms(service: string): boolean {
+    return this.#confirmed.has(service)
+  }
+
   close(): void {
     this.#closing.abort()
     supervise('leaving a cluster', this.#source.stop())
@@ -235,6 +247,7 @@ export class OtherCluster {
     const { signal } = this.#closing
     try {
       const lease = await this.#api.request({ method: 'GET', path, timeoutMs: TIMEOUT_MS, signal })
+      this.#leaderSince = textAt(lease, 'spec', 'acquireTime').slice(0, LONGEST_TIME)
       return { ok: true, renewTime: textAt(lease, 'spec', 'renewTime'), wallMs: this.#options.clock.wallMs() }
     } catch (thrown) {
       if (!(thrown instanceof KubeFault)) throw thrown
@@ -246,10 +259,18 @@ export class OtherCluster {
   }
 
   #compare(): void {
-    const state = `${this.isAlive} ${this.isAnswering} ${this.problem?.code}`
+    const state = `${this.isAlive} ${this.isAnswering} ${this.problem?.code} ${this.#leaderSince}`
     if (state === this.#state) return
     this.#state = state
+    for (const key of this.#said.keys()) this.#confirm(key)
     this.#tell(null)
+  }
+
+  /** What counts goes on counting while the next leader takes over. */
+  #confirm(key: string): void {
+    const said = this.#said.get(key)
+    if (!said || !this.isAlive) this.#confirmed.delete(key)
+    else if (said.leaderSince === '' || said.leaderSince === this.#leaderSince) this.#confirmed.add(key)
   }
 
   #take(events: readonly ObjectEvent[]): void {
@@ -264,8 +285,14 @@ export class OtherCluster {
         const { spec, status } = object
         const isOne = fieldAt(spec, 'named') !== undefined && (this.#said.has(key) || this.#said.size < MOST_NAMED)
         const named = isOne ? { ...object, spec: fieldAt(spec, 'named') } : null
-        this.#said.set(key, { status: reportOf(status), fingerprints: fieldsOf(fieldAt(spec, 'fingerprints')), named })
+        this.#said.set(key, {
+          status: reportOf(status),
+          leaderSince: textAt(status, 'leaderSince'),
+          fingerprints: fieldsOf(fieldAt(spec, 'fingerprints')),
+          named,
+        })
       }
+      this.#confirm(key)
       this.#tell(key)
     }
   }
@@ -318,7 +345,9 @@ function briefStatus(status: unknown): unknown {
   const isOwn = ([name]: readonly [string, unknown]) => name === report.cluster
   const sightings = new Map([...report.sightings].map(([name, { health }]) => [name, { health, sinceMs: 0, why: '' }]))
   const own = { addresses: new Map([...addresses].filter(isOwn)), problems: new Map([...problems].filter(isOwn)) }
-  return statusOf({ ...said, ...own, report: { ...report, sightings } })
+  const since = textAt(status, 'leaderSince')
+  const brief = statusOf({ ...said, ...own, report: { ...report, sightings } })
+  return { ...brief, leaderSince: since.length <= LONGEST_TIME ? since : '' }
 }
 
 /** Errors get the name of the cluster, unless its problem is known. That it does not answer is said elsewhere. */

@@ -195,7 +195,8 @@ spec:
                   description: Name of this cluster.
                   type: string
                 conditions:
-                  description: Ready is False if something is wrong. Its reason is a code of docs/errors.md.
+                  description: Ready is False if something is wrong, and there is a Warning if something may go wrong. Their reasons
+                    are codes of docs/errors.md.
                   type: array
                   items:
                     description: A condition.
@@ -230,6 +231,10 @@ spec:
                   description: Number of endpoints here that can serve.
                   type: integer
                   minimum: 0
+                leaderSince:
+                  description: The acquireTime of the Lease of the fleet controller that has confirmed this status. After an outage,
+                    the other clusters wait until both are the same.
+                  type: string
                 members:
                   description: What this cluster sees of each cluster.
                   type: array
