@@ -26,7 +26,7 @@ test('an IPv4 peer, an IPv6 peer in a VRF, and one by an interface', () => {
     scrape().filter((line) => line.includes('bgp_session_up{')),
     [
       'metallb_bgp_session_up{peer="10.0.0.1:179"} 1',
-      'metallb_bgp_session_up{peer="[fd00::2]:1790",vrf="red"} 0',
+      'metallb_bgp_session_up{peer="fd00::2:1790",vrf="red"} 0',
       'metallb_bgp_session_up{peer="eth1:179"} 0',
     ],
   )
@@ -129,7 +129,7 @@ test('a peer whose BGPPeer is gone is where it was reached, and else goes by its
     scrape({ configured: unknown }).filter((line) => line.includes('bgp_session_up{')),
     [
       'metallb_bgp_session_up{peer="10.0.0.1:179"} 1',
-      'metallb_bgp_session_up{peer="[fd00::2]:1790"} 0',
+      'metallb_bgp_session_up{peer="fd00::2:1790"} 0',
       'metallb_bgp_session_up{peer="uplink"} 0',
     ],
   )
