@@ -115,13 +115,12 @@ function total(counts: MessageCounts): number {
 }
 
 /**
- * `192.0.2.1:179`, `[2001:db8::1]:179`, or `eth0:179` for a peer that is found on an interface, whose address is not
- * always known.
+ * `192.0.2.1:179`, `2001:db8::1:179` without brackets as in MetalLB, or `eth0:179` for a peer that is found on an
+ * interface, whose address is not always known.
  */
 function bgpLabels({ name, to }: PeerView, peer: ConfiguredPeer | undefined): PeerSample[0] {
   const address = peer?.address ? formatIp(peer.address) : to?.address
-  const shown = address?.includes(':') ? `[${address}]` : address
-  const place = peer?.interface ?? shown ?? name
+  const place = peer?.interface ?? address ?? name
   const port = peer?.port ?? to?.port
   return { peer: port === undefined ? place : `${place}:${port}`, vrf: peer?.vrf ?? null }
 }
