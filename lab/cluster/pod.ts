@@ -19,7 +19,7 @@ export type Pod = Readonly<{
 
 /** Creates the Pod's object, as it is while it runs. */
 export async function createPod({ client }: ApiServer, { program, name, node, address }: Pod): Promise<void> {
-  const labels = { app: 'metallb', component: program }
+  const labels = { app: 'metallb', component: program, 'app.kubernetes.io/component': program }
   const spec = { nodeName: node, serviceAccountName: program, containers: [{ name: program, image: 'none' }] }
   const ownerReferences = program === 'speaker' ? [await daemonSet(client)] : []
   const metadata = { name, namespace: NAMESPACE, labels, ownerReferences }

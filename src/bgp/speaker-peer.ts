@@ -40,7 +40,8 @@ const CHANGED: StopReason = { kind: 'reconfigured', text: '' }
 type Live = Readonly<{ outlet: Outlet; local: SocketAddress | null }> & { own: OwnAddresses }
 
 export class SpeakerPeer {
-  readonly name: string
+  /** Its name in the Rib, which stays when the peer is renamed. */
+  readonly key: string
   readonly #around: Around
   #setup: PeerSetup
   /** The last known way to reach the peer. A session that uses it lives on when the peer cannot be dialled any more. */
@@ -55,13 +56,25 @@ export class SpeakerPeer {
   #before: Promise<unknown> | null = null
   #isGone = false
 
-  constructor(setup: PeerSetup, around: Around, before: Promise<void> | null) {
-    this.name = setup.name
+  constructor(
+    setup: PeerSetup,
+    around: Around,
+    { key, before }: Readonly<{ key: string; before: Promise<void> | null }>,
+  ) {
+    this.key = key
     this.#around = around
     this.#setup = setup
     this.#dial = setup.reach.dial
     this.#session = this.#open()
     this.#begin(before)
+  }
+
+  get name(): string {
+    return this.#setup.name
+  }
+
+  rename(name: string): void {
+    this.#setup = { ...this.#setup, name }
   }
 
   get setup(): PeerSetup {
@@ -108,7 +121,7 @@ export class SpeakerPeer {
     const own = this.#own(live.local)
     if (isDeepStrictEqual(own, live.own)) return
     live.own = own
-    this.#around.rib.change(this.name, { own })
+    this.#around.rib.change(this.key, { own })
     this.#around.poke()
   }
 
@@ -126,7 +139,7 @@ export class SpeakerPeer {
       to: this.#dial?.to ?? null,
       withheld: this.#setup.reach.withheld,
       session: this.#session.view(),
-      routes: this.#around.rib.counts(name),
+      routes: this.#around.rib.counts(this.key),
       received: { ...this.#received },
     }
   }
@@ -146,7 +159,7 @@ export class SpeakerPeer {
       onFailed: (why) => this.#onFailed(why),
       onUpdate: (update) => this.#count(update),
       onRefresh: (family) => {
-        this.#around.rib.refresh(this.name, family)
+        this.#around.rib.refresh(this.key, family)
         this.#around.poke()
       },
       ...(onMessage && { onMessage: (...message) => onMessage(this.name, ...message) }),
@@ -196,7 +209,7 @@ export class SpeakerPeer {
     const own = this.#own(local)
     this.#wasUp = true
     this.#received = { announced: 0, withdrawn: 0 }
-    rib.establish(this.name, {
+    rib.establish(this.key, {
       asn: this.#setup.config.localAsn,
       transport: (local ?? this.#dial?.to)?.address.includes(':') === true ? 'ipv6' : 'ipv4',
       own,
@@ -204,13 +217,13 @@ export class SpeakerPeer {
       draining: isDraining(),
     })
     const waitingBytes = (): number => session.view().waitingBytes
-    this.#live = { outlet: new Outlet({ rib, peer: this.name, clock, send, waitingBytes, onReady: poke }), local, own }
+    this.#live = { outlet: new Outlet({ rib, peer: this.key, clock, send, waitingBytes, onReady: poke }), local, own }
     poke()
     onEvent({ type: 'up', peer: this.name, local })
   }
 
   #onDown(why: string): void {
-    this.#around.rib.close(this.name)
+    this.#around.rib.close(this.key)
     this.#live?.outlet.close()
     this.#live = null
     this.#around.onEvent({ type: 'down', peer: this.name, why })

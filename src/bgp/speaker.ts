@@ -28,8 +28,9 @@ import type { PeerSockets, PeerStream } from '../lib/peer-sockets.ts'
 import type { SocketAddress } from '../lib/sockets.ts'
 import { supervise } from '../lib/supervise.ts'
 import type { StopReason } from './fsm.ts'
-import type { OwnAddressesOf, PeerEvent, PeerSetup, PeerView } from './peer-setup.ts'
+import { bgpPeerOf, type OwnAddressesOf, type PeerEvent, type PeerSetup, type PeerView } from './peer-setup.ts'
 import { type HeldRoute, Rib, type SentRoute } from './rib.ts'
+import { RibKeys } from './rib-keys.ts'
 import type { PeerRoute } from './rib-offers.ts'
 import { deviceOf, placeOf, SpeakerListener } from './speaker-listener.ts'
 import { type Around, SpeakerPeer } from './speaker-peer.ts'
@@ -54,7 +55,8 @@ const REMOVED: StopReason = { kind: 'removed', text: '' }
 export class BgpSpeaker {
   readonly #rib = new Rib()
   readonly #peers = new Map<string, SpeakerPeer>()
-  /** By name of a removed peer: resolves when its session is closed. */
+  readonly #keys = new RibKeys()
+  /** By key of a removed peer: resolves when its session is closed. */
   readonly #leaving = new Map<string, Promise<void>>()
   readonly #listener: SpeakerListener
   readonly #around: Around
@@ -89,14 +91,29 @@ export class BgpSpeaker {
     if (this.#isClosed) return
     const names = new Set(peers.map(({ name }) => name))
     for (const [name, peer] of this.#peers) if (!names.has(name)) this.#remove(name, peer, farewell)
+    this.#keys.keep(names)
     this.#listener.setPeers(peers)
     for (const setup of peers) {
       const known = this.#peers.get(setup.name)
       if (known) known.configure(setup)
       else {
-        const before = this.#leaving.get(setup.name) ?? null
-        this.#peers.set(setup.name, new SpeakerPeer(setup, this.#around, before))
+        const key = this.#keys.of(setup.name)
+        const before = this.#leaving.get(key) ?? null
+        this.#peers.set(setup.name, new SpeakerPeer(setup, this.#around, { key, before }))
       }
+    }
+  }
+
+  /**
+   * Gives the sessions of the BGPPeer `from` to the BGPPeer `to`, which has none. They go on, with the routes that were
+   * set for `from`, until these are set again.
+   */
+  rename(from: string, to: string): void {
+    this.#keys.rename(from, to)
+    for (const peer of [...this.#peers.values()].filter(({ name }) => bgpPeerOf(name) === from)) {
+      this.#peers.delete(peer.name)
+      peer.rename(to + peer.name.slice(from.length))
+      this.#peers.set(peer.name, peer)
     }
   }
 
@@ -107,7 +124,7 @@ export class BgpSpeaker {
 
   /** Replaces the routes that a Service wants announced; none: it is gone. Calls in one turn are sent together. */
   set(service: string, routes: readonly PeerRoute[]): void {
-    this.#rib.set(service, routes)
+    this.#rib.set(service, this.#keys.routes(routes))
     this.#loop.poke()
   }
 
@@ -125,12 +142,12 @@ export class BgpSpeaker {
   /** Asks all peers, or one during its current session, to prefer other routes (RFC 8326), or stops asking. */
   drain(isDraining: boolean, peer?: string): void {
     if (peer !== undefined) {
-      this.#rib.change(peer, { draining: isDraining })
+      this.#rib.change(this.#keys.of(peer), { draining: isDraining })
       return this.#loop.poke()
     }
     if (this.#draining === isDraining) return
     this.#draining = isDraining
-    for (const name of this.#peers.keys()) this.#rib.change(name, { draining: isDraining })
+    for (const { key } of this.#peers.values()) this.#rib.change(key, { draining: isDraining })
     this.#loop.poke()
   }
 
@@ -159,12 +176,12 @@ export class BgpSpeaker {
 
   /** The routes that this peer was sent. */
   sent(name: string): Iterable<SentRoute> {
-    return this.#rib.sent(name)
+    return this.#rib.sent(this.#keys.of(name))
   }
 
   /** The routes that this peer should have and cannot be sent. */
   held(name: string): Iterable<HeldRoute> {
-    return this.#rib.held(name)
+    return this.#rib.held(this.#keys.of(name))
   }
 
   /** Resolves when everything was handed to the sockets of all established sessions. */
@@ -187,9 +204,10 @@ export class BgpSpeaker {
 
   #remove(name: string, peer: SpeakerPeer, farewell: StopReason): void {
     this.#peers.delete(name)
-    const ending = peer.stop(farewell) // also waits for an earlier peer of this name
-    this.#leaving.set(name, ending)
-    const forget = (): unknown => this.#leaving.get(name) === ending && this.#leaving.delete(name)
+    const ending = peer.stop(farewell) // also waits for an earlier peer with this key
+    const { key } = peer
+    this.#leaving.set(key, ending)
+    const forget = (): unknown => this.#leaving.get(key) === ending && this.#leaving.delete(key)
     supervise('ending a BGP session', ending.then(forget))
   }
 

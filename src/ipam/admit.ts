@@ -60,6 +60,6 @@ export function allocateExactly(ledger: Ledger, request: Request, ips: readonly 
   const placed = place(ledger, request, ips)
   if (!placed.ok) return placed
   const { bid } = placed
-  if (pool !== '' && pool !== bid.pool) return no(poolMismatch(ips, { holds: bid.pool, asked: pool }))
+  if (pool !== '' && !ledger.means(pool, bid.pool)) return no(poolMismatch(ips, { holds: bid.pool, asked: pool }))
   return admit(ledger, request, bid)
 }

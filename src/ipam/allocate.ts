@@ -33,9 +33,10 @@ function search(ledger: Ledger, request: Request): Found {
 function allocateFromPool(ledger: Ledger, request: Request): Found {
   const pool = ledger.pool(request.pool)
   if (!pool) return no(unknownPool(request.pool, namesOf(ledger.pools)))
-  const mismatch = mismatchOf(pool, request.service)
+  const pools = ledger.meantBy(pool.name).filter((one) => mismatchOf(one, request.service) === null)
+  const mismatch = pools.length === 0 ? mismatchOf(pool, request.service) : null
   if (mismatch !== null) return no(poolNotForService(pool.name, mismatch))
-  return choose(ledger, request, [pool]) ?? whyNothingFree(ledger, request, [pool])
+  return choose(ledger, request, pools) ?? whyNothingFree(ledger, request, pools)
 }
 
 function allocateAutomatically(ledger: Ledger, request: Request): Found {

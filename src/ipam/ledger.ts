@@ -71,6 +71,16 @@ export class Ledger {
     return this.#rooms.get(name)?.pool
   }
 
+  /** The pools that a Service means by this name: the pool itself, then its partners. Empty: there is no such pool. */
+  meantBy(name: string): readonly Pool[] {
+    return [name, ...(this.pool(name)?.partners ?? [])].flatMap((one) => this.pool(one) ?? [])
+  }
+
+  /** Whether a Service that names the pool `asked` may have addresses of `pool`. */
+  means(asked: string, pool: string): boolean {
+    return this.meantBy(asked).some(({ name }) => name === pool)
+  }
+
   poolAt(ip: Ip): Pool | undefined {
     return this.#index.find(ip)
   }

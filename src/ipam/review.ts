@@ -92,7 +92,7 @@ function reviewCurrent(ledger: Ledger, request: Request): Pick<Review, 'kept' | 
     const why = `current IP for ${service.key} not allowed by config, will attempt for new IP assignment: ${found.refusal.message}`
     return { kept: null, events: [...events, normal('ClearAssignment', why)] } // row 8
   }
-  const isElsewhere = pool !== '' && pool !== found.bid.pool // row 9
+  const isElsewhere = pool !== '' && !ledger.means(pool, found.bid.pool) // row 9
   return { kept: isElsewhere && stack !== null ? null : found.bid, events }
 }
 

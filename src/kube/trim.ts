@@ -7,7 +7,7 @@
  * Nothing is validated here. A field of the wrong type is kept, and the model reports it with its name.
  */
 
-import type { KubeObject, ObjectMeta } from '../lib/object.ts'
+import { type KubeObject, type ObjectMeta, REPLACES } from '../lib/object.ts'
 import { type Fields, isRecord } from '../lib/unchecked.ts'
 import type { Resource } from './resource.ts'
 import { Strings } from './strings.ts'
@@ -46,7 +46,7 @@ const SPEC_ONLY = only('spec')
 
 /** Of a Node, only annotations with this prefix are read. Network plugins write many others, and change them. */
 const OURS = 'metallb.io/'
-/** Kinds whose annotations are read; those of other kinds are dropped. */
+/** Kinds whose annotations are read. Of Nodes and BGPPeers some are read; those of other kinds are dropped. */
 const ANNOTATED: ReadonlySet<string> = new Set(['Service', 'Secret', 'GlobalService', 'IPAddressPool'])
 /** Maximum number of characters in the annotations of an object. Those that are read take some hundred. */
 const MOST_ANNOTATED = 8192
@@ -111,6 +111,7 @@ export class Trimmer {
   #annotations(annotations: unknown): ObjectMeta['annotations'] {
     const { kind } = this.#resource
     if (ANNOTATED.has(kind)) return shortest(this.#texts(annotations, LAST_APPLIED))
+    if (kind === 'BGPPeer' && isRecord(annotations)) return shortest(this.#texts({ [REPLACES]: annotations[REPLACES] }))
     if (kind !== 'Node' || !isRecord(annotations)) return NONE
     return this.#texts(Object.fromEntries(Object.entries(annotations).filter(([key]) => key.startsWith(OURS))))
   }

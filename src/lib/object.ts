@@ -108,3 +108,6 @@ export interface ObjectSink {
   writeStatus(write: StatusWrite): Promise<WriteOutcome>
   writeEvent(event: EventWrite): Promise<void>
 }
+
+/** The annotation with which an IPAddressPool or a BGPPeer names the objects that it replaces (model/replaces.ts). */
+export const REPLACES = 'metallb.io/replaces'

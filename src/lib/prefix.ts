@@ -52,6 +52,22 @@ export function overlap(a: Range, b: Range): boolean {
   return a.family === b.family && a.first <= b.last && b.first <= a.last
 }
 
+/** The parts of a range that are in none of `taken`, which overlap the range and are sorted by their first address. */
+export function gapsIn({ family, first, last }: Range, taken: readonly Range[]): readonly Range[] {
+  const gaps: Range[] = []
+  let next = first
+  for (const range of taken) {
+    if (range.first > next) gaps.push({ family, first: next, last: range.first - 1n })
+    if (range.last >= next) next = range.last + 1n
+  }
+  return next > last ? gaps : [...gaps, { family, first: next, last }]
+}
+
+/** `192.0.2.10-192.0.2.20`, as in spec.addresses of a pool. */
+export function formatRange({ family, first, last }: Range): string {
+  return `${formatIp({ family, bits: first })}-${formatIp({ family, bits: last })}`
+}
+
 /** Returns the length of the widest prefix inside a range. */
 export function widestIn({ family, first, last }: Range): number {
   // A range of this size always contains a prefix half as wide, and possibly this one.

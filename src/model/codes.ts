@@ -6,6 +6,7 @@ export const MODEL_CODES = [
   'duplicateEntry',
   'invalidSelector',
   'bgpExtrasUnsupported',
+  'invalidReplaces',
   // IPAddressPool
   'noAddresses',
   'invalidAddress',

@@ -100,7 +100,7 @@ test('an overlap names both sides, and every one of several', () => {
   assert.equal(
     problems[0]?.message,
     '"192.0.2.0/24" of pool b overlaps "192.0.2.0/28" of pool a and "192.0.2.128/28" of pool a; ' +
-      'every address may be in one pool only once',
+      'every address may be in one pool only once; if one replaces the other, give the new one the annotation metallb.io/replaces: OLD-NAME',
   )
 })
 

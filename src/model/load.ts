@@ -8,7 +8,7 @@
  * protect FRR: there is one engine, and it supports several ASNs and router IDs on a node.
  */
 import type { KubeObject } from '../lib/object.ts'
-import type { Range } from '../lib/prefix.ts'
+import { overlap, type Range } from '../lib/prefix.ts'
 import type { Problem } from '../lib/problem.ts'
 import { fieldAt } from '../lib/unchecked.ts'
 import {
@@ -19,6 +19,7 @@ import {
   type L2Advertisement,
 } from './advertisement.ts'
 import { parseBfdProfile } from './bfd-profile.ts'
+import { handOverPeers, handOverPools } from './hand-over.ts'
 import { type Inventory, takeInventory } from './inventory.ts'
 import { reportLocalPrefs } from './local-pref.ts'
 import type { Model } from './model.ts'
@@ -30,6 +31,7 @@ import { parsePeer } from './parse-peer.ts'
 import { type ParsedPool, parsePool } from './parse-pool.ts'
 import { reportBfdConflicts, reportPeerConflicts } from './peer-conflicts.ts'
 import { PoolIndex } from './pool-index.ts'
+import { type Admission, Replacements } from './replaces.ts'
 import { Report, type Reporter } from './report.ts'
 import { reportAggregation, reportRouteConflicts } from './route-conflicts.ts'
 import { list, quote } from './wording.ts'
@@ -45,13 +47,13 @@ export type DraftModel = Readonly<{
 }>
 
 /** MetalLB's own namespace, and whether routers can dial the speakers; absent: unknown. */
-export type Scope = Readonly<{ namespace: string; listens?: boolean }>
+export type Scope = Readonly<{ namespace: string; listens?: boolean; admission?: Admission }>
 
 /**
  * `objects` may have any kinds, each object once. Those of metallb.io are valid by their schema. The order of objects
  * does not matter. Problems are sorted by object.
  */
-export function draftModel(objects: Iterable<KubeObject>, { namespace, listens = true }: Scope): DraftModel {
+export function draftModel(objects: Iterable<KubeObject>, { namespace, listens = true, admission }: Scope): DraftModel {
   const report = new Report(namespace)
   const inventory = takeInventory(objects, { namespace, report })
   const read = <T>(kind: string, parse: (object: KubeObject, reporter: Reporter) => T): readonly T[] =>
@@ -63,28 +65,34 @@ export function draftModel(objects: Iterable<KubeObject>, { namespace, listens =
   const namespaces = new Map(inventory.of('Namespace').map(({ metadata }) => [metadata.name, metadata.labels]))
   const profiles = new Map(inventory.of('BFDProfile').map((object) => [object.metadata.name, parseBfdProfile(object)]))
   const parsedPools = read('IPAddressPool', (object, reporter) => parsePool(object, namespaces, reporter))
-  const pools = parsedPools.map(({ pool }) => pool)
+  const newPools = new Replacements(inventory.of('IPAddressPool'), report, admission)
+  const { whole: pools, inUse } = handOverPools(
+    parsedPools.map(({ pool }) => pool),
+    newPools,
+  )
   const findSecret = (name: string) => inventory.named('Secret', name)
-  const peers = read('BGPPeer', (object, reporter) => {
+  const parsedPeers = read('BGPPeer', (object, reporter) => {
     return parsePeer(object, { nodes, profiles, findSecret, listens }, reporter)
   }).filter((peer) => peer !== null)
+  const newPeers = new Replacements(inventory.of('BGPPeer'), report, admission)
+  const peers = handOverPeers(parsedPeers, newPeers, nodes)
   const aliases = parseAliases(inventory.of('Community'), report)
   const peerNames = new Set(inventory.of('BGPPeer').map(({ metadata }) => metadata.name))
   const l2 = read('L2Advertisement', (object, reporter) => parseL2Advertisement(object, { pools, nodes }, reporter))
   const bgp = read('BGPAdvertisement', (object, reporter) => {
-    return parseBgpAdvertisement(object, { pools, nodes, aliases, peerNames }, reporter)
+    return parseBgpAdvertisement(object, { pools, nodes, aliases, peers, peerNames }, reporter)
   })
 
-  reportOverlaps(parsedPools, report)
-  reportPeerConflicts(peers, nodes, report)
+  reportOverlaps(parsedPools, newPools, report)
+  reportPeerConflicts(parsedPeers, { nodes, replacements: newPeers, report })
   reportBfdConflicts(peers, nodes, report)
   reportAggregation(bgp, report)
   reportLocalPrefs(bgp, nodes, report)
   reportRouteConflicts(bgp, { peers, nodes, report })
 
   const [l2ByPool, bgpByPool] = [attachL2(l2), attachBgp(bgp)]
-  const poolIndex = new PoolIndex(pools)
-  const model = { pools, poolIndex, heldPools: [], l2ByPool, bgpByPool, peers, nodes }
+  const poolIndex = new PoolIndex(inUse)
+  const model = { pools: inUse, poolIndex, heldPools: [], l2ByPool, bgpByPool, peers, nodes }
   return { model, l2, bgp, problems: report.problems() }
 }
 
@@ -122,25 +130,26 @@ const MOST_NAMED = 4
 /**
  * Reports entries that overlap an earlier one of the same or an earlier pool (by name). It goes through the entries by
  * first address, and compares each only with those that reach furthest: O(n log n), and every overlapping entry is
- * found.
+ * found. Pools of which one replaces the other may overlap, so each pool that replaces another adds an entry to compare.
  */
-function reportOverlaps(pools: readonly ParsedPool[], report: Report): void {
+function reportOverlaps(pools: readonly ParsedPool[], replacements: Replacements, report: Report): void {
   const overlaps = new Map<Entry, Entry[]>()
   let reaching: readonly Entry[] = []
   for (const entry of entriesOf(pools).toSorted(byRange)) {
     for (const other of reaching) {
       if (other.range.family !== entry.range.family || other.range.last < entry.range.first) continue
+      if (replacements.permits(other.pool, entry.pool)) continue
       const [earlier, later] = other.order < entry.order ? [other, entry] : [entry, other]
       const found = overlaps.get(later)
       if (found) found.push(earlier)
       else overlaps.set(later, [earlier])
     }
-    reaching = [...reaching.filter(({ range }) => range.family === entry.range.family), entry]
+    reaching = [...reaching.filter(({ range }) => overlap(range, entry.range)), entry]
       .toSorted((a, b) => (a.range.last < b.range.last ? 1 : -1))
-      .slice(0, MOST_NAMED)
+      .slice(0, MOST_NAMED + replacements.size)
   }
   for (const [later, earlier] of [...overlaps].toSorted(([a], [b]) => a.order - b.order)) {
-    report.about('IPAddressPool', later.pool).error('poolOverlap', later.field, describe(later, earlier))
+    report.about('IPAddressPool', later.pool).error('poolOverlap', later.field, describe(later, earlier, replacements))
   }
 }
 
@@ -159,11 +168,13 @@ function byRange(a: Entry, b: Entry): number {
   return a.range.first < b.range.first ? -1 : 1
 }
 
-function describe(later: Entry, earlier: readonly Entry[]): string {
+function describe(later: Entry, earlier: readonly Entry[], replacements: Replacements): string {
   const others = earlier
     .toSorted((a, b) => a.order - b.order)
     .map(({ text, pool }) =>
       pool === later.pool ? `${quote(text)} of the same pool` : `${quote(text)} of pool ${pool}`,
     )
-  return `${quote(later.text)} of pool ${later.pool} overlaps ${list(others)}; every address may be in one pool only once`
+  const pools = [later, ...earlier].map(({ pool }) => pool)
+  const advice = new Set(pools).size === 1 ? '' : `; ${replacements.advice(pools)}`
+  return `${quote(later.text)} of pool ${later.pool} overlaps ${list(others)}; every address may be in one pool only once${advice}`
 }

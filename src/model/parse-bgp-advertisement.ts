@@ -5,13 +5,15 @@ import { reportDuplicates } from './duplicates.ts'
 import { type Aliases, describeUnknown, FLAWS, lookUpCommunity } from './parse-community.ts'
 import type { L2Context } from './parse-l2-advertisement.ts'
 import { parseSelectors } from './parse-selector.ts'
+import type { Peer } from './peer.ts'
 import type { Reporter } from './report.ts'
 import type { BGPAdvertisementSpec } from './resources.generated.ts'
-import { readNames, reportUnknown, selectNodes, selectPools } from './select.ts'
+import { readNames, reportUnknown, selectNodes, selectPools, withPartnersOf } from './select.ts'
 import { quote } from './wording.ts'
 
 /** The objects that a BGPAdvertisement may refer to. */
-export type BgpContext = L2Context & Readonly<{ aliases: Aliases; peerNames: ReadonlySet<string> }>
+export type BgpContext = L2Context &
+  Readonly<{ aliases: Aliases; peers: readonly Peer[]; peerNames: ReadonlySet<string> }>
 
 type Spec = BGPAdvertisementSpec
 
@@ -29,7 +31,7 @@ export function parseBgpAdvertisement(
   const advertisement = {
     name: object.metadata.name,
     nodes: selectNodes(parseSelectors(spec.nodeSelectors, 'spec.nodeSelectors', reporter), context.nodes),
-    peers: new Set(peers),
+    peers: withPartnersOf(peers, context.peers),
     serviceSelectors: parseSelectors(spec.serviceSelectors, 'spec.serviceSelectors', reporter),
     aggregationLength: spec.aggregationLength ?? HOST_BITS.aggregationLength,
     aggregationLengthV6: spec.aggregationLengthV6 ?? HOST_BITS.aggregationLengthV6,

@@ -2,31 +2,39 @@
 import { formatIp } from '../lib/ip.ts'
 import { type Node, shareNode } from './node.ts'
 import type { Peer } from './peer.ts'
+import type { Replacements } from './replaces.ts'
 import type { Report } from './report.ts'
-import { list, shorten } from './wording.ts'
+import { list, namesOf, shorten } from './wording.ts'
+
+type Context = Readonly<{ nodes: ReadonlyMap<string, Node>; replacements: Replacements; report: Report }>
 
 /**
  * Reports peers that would need two sessions with one place from one node: same address or interface, port and VRF, and
- * a shared node. The conflict is reported at the later one by name. `peers` are sorted by name.
+ * a shared node, unless one replaces the other. The conflict is reported at the later one by name. `peers` are sorted
+ * by name.
  */
-export function reportPeerConflicts(peers: readonly Peer[], nodes: ReadonlyMap<string, Node>, report: Report): void {
+export function reportPeerConflicts(peers: readonly Peer[], { nodes, replacements, report }: Context): void {
   for (const [place, rivals] of Map.groupBy(peers, describePlace)) {
     for (const [index, later] of rivals.entries()) {
-      const earlier = rivals.slice(0, index).filter((peer) => shareNode(peer.nodes, later.nodes, nodes))
+      const earlier = rivals
+        .slice(0, index)
+        .filter(({ name }) => !replacements.permits(name, later.name))
+        .filter((peer) => shareNode(peer.nodes, later.nodes, nodes))
       if (earlier.length === 0) continue
       const shared = [...later.nodes].filter((node) => earlier.some((peer) => peer.nodes.has(node)))
       const where = shared.length === 0 ? 'the same nodes' : `node ${list(shared)}`
       const names = list(earlier.map(({ name }) => name))
       const message =
         `BGPPeer ${later.name} leads to ${place} from ${where}, and so does BGPPeer ${names}; ` +
-        'keep one of them, or give them nodeSelectors that share no node'
+        `keep one of them, or give them nodeSelectors that share no node; ${replacements.advice(namesOf([later, ...earlier]))}`
       const field = later.address ? 'spec.peerAddress' : 'spec.interface'
       report.about('BGPPeer', later.name).error('peersShareAddress', field, message)
     }
   }
 }
 
-function describePlace({ address, interface: device, port, vrf }: Peer): string {
+/** Where the peer leads, in words. A node has one session with each place. */
+export function describePlace({ address, interface: device, port, vrf }: Peer): string {
   const place = address ? formatIp(address) : `interface ${shorten(device ?? '')}`
   return `${place} port ${port}${vrf === null ? '' : ` in VRF ${shorten(vrf)}`}`
 }

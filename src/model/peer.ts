@@ -5,6 +5,8 @@ import type { BfdProfile } from './bfd-profile.ts'
 /** A checked BGPPeer of either version, with its Secret, profile and nodes resolved. Null: the engine's default. */
 export type Peer = Readonly<{
   name: string
+  /** Peers that this one overlaps, because one replaces the other. Whoever names one of them means this one, too. */
+  partners?: readonly string[]
   myAsn: number
   /** A fixed number, or any AS that is (not) ours. */
   remoteAs: number | 'internal' | 'external'

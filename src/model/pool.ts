@@ -2,8 +2,8 @@
 import type { Range } from '../lib/prefix.ts'
 import type { Labels, Selector } from './selector.ts'
 
-/** One entry of spec.addresses, and its range. */
-export type AddressBlock = Readonly<{ text: string; range: Range }>
+/** One entry of spec.addresses, and its range. With `entry`: a part of that entry; a newer pool has the other parts. */
+export type AddressBlock = Readonly<{ text: string; range: Range; entry?: string }>
 
 /**
  * spec.serviceAllocation, resolved: `namespaces` is the union of the names and the matching namespaceSelectors. A
@@ -20,6 +20,8 @@ export type Allocation = Readonly<{
 /** An IPAddressPool. `blocks` are in the order of the spec, which is the order of allocation. */
 export type Pool = Readonly<{
   name: string
+  /** Pools that this one overlaps, because one replaces the other. Whoever names one of them means this one, too. */
+  partners?: readonly string[]
   labels: Labels
   blocks: readonly AddressBlock[]
   autoAssign: boolean

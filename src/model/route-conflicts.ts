@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The peers that advertisements are checked against. */
 import type { Family } from '../lib/ip.ts'
-import { widestIn } from '../lib/prefix.ts'
+import { type Range, widestIn } from '../lib/prefix.ts'
 import type { AttachedAdvertisement, BgpAdvertisement } from './advertisement.ts'
 import { type Node, shareNode } from './node.ts'
 import { isInternal, type Peer } from './peer.ts'
@@ -82,11 +82,24 @@ export function reportAggregation(
   for (const { advertisement, pools } of attachments) {
     const reporter = report.about('BGPAdvertisement', advertisement.name)
     for (const family of ['ipv4', 'ipv6'] as const) {
-      const flaws = pools.flatMap((pool) => flawOf(advertisement[KEYS[family]], family, pool) ?? [])
+      const flaws = pools.flatMap(
+        (pool) => flawOf(advertisement[KEYS[family]], family, ownPart(pool, pools, advertisement[KEYS[family]])) ?? [],
+      )
       for (const flaw of flaws.slice(0, MOST_NAMED))
         reporter.error('aggregationExceedsPool', `spec.${KEYS[family]}`, flaw)
     }
   }
+}
+
+/** The pool without its entries inside a wide enough entry of a partner: a piece split off a /24 may stay in its route. */
+function ownPart(pool: Pool, pools: readonly Pool[], length: number): Pool {
+  const { partners, blocks } = pool
+  if (!partners) return pool
+  const theirs = pools.flatMap((other) => (partners.includes(other.name) ? other.blocks : []))
+  const wide = theirs.map(({ range }) => range).filter((range) => widestIn(range) <= length)
+  const isCovered = ({ family, first, last }: Range) =>
+    wide.some((range) => range.family === family && range.first <= first && last <= range.last)
+  return { ...pool, blocks: blocks.filter(({ range }) => !isCovered(range)) }
 }
 
 /** What is wrong with announcing the pool in prefixes of `length` bits, shown by its narrowest entry; null: nothing. */

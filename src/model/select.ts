@@ -4,6 +4,7 @@ import { reportDuplicates } from './duplicates.ts'
 import type { Node } from './node.ts'
 import { parseSelectors } from './parse-selector.ts'
 import type { Pool } from './pool.ts'
+import type { Partnered } from './replaces.ts'
 import type { Reporter } from './report.ts'
 import type { L2AdvertisementSpec } from './resources.generated.ts'
 import { matchesAny, type Selector } from './selector.ts'
@@ -25,8 +26,14 @@ export function selectPools(spec: PoolChoice, pools: readonly Pool[], reporter: 
   const known = new Set(pools.map(({ name }) => name))
   reportUnknown(names, known, { field: 'spec.ipAddressPools', code: 'unknownPool', kind: 'IPAddressPool', reporter })
   if (names.length === 0 && selectors.length === 0) return pools
-  const named = new Set(names)
+  const named = withPartnersOf(names, pools)
   return pools.filter(({ name, labels }) => named.has(name) || (selectors.length > 0 && matchesAny(selectors, labels)))
+}
+
+/** The names, and those of the pools or peers that they also mean while one replaces the other. */
+export function withPartnersOf(names: readonly string[], things: readonly Partnered[]): ReadonlySet<string> {
+  const named = new Set(names)
+  return named.union(new Set(things.flatMap(({ name, partners = [] }) => (named.has(name) ? partners : []))))
 }
 
 /** Reads a list of names, and reports duplicates. */

@@ -5,6 +5,7 @@
  */
 import './routers-several-cases.ts'
 import './routers-scripts-cases.ts'
+import './routers-replaces-cases.ts'
 import './routers-nodes-cases.ts'
 import './routers-clusters-cases.ts'
 import './routers-enterprise-cases.ts'

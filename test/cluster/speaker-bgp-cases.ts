@@ -282,6 +282,39 @@ test('a session that comes up and one that is lost are events of the BGPPeer; an
   assert.deepEqual(items, [])
 })
 
+const replacing = (object: Manifest, name: string): Manifest => ({
+  ...object,
+  metadata: { ...object.metadata, annotations: { 'metallb.io/replaces': name } },
+})
+
+test('apply, then prune: a pool and a BGPPeer get new names, and address and session stay', async () => {
+  const [newPool, newPeer] = [pool('b', '192.0.2.1-192.0.2.9'), peer('rack', ROUTER.address, { peerPort: TOR_PORT })]
+  const { sessions } = tor
+  const held = fieldAt(await client.get(`${SERVICES}/web`), 'status', 'loadBalancer')
+  await assert.rejects(client.create(newPool), /give b the annotation metallb\.io\/replaces: a/)
+  const labels = { 'app.kubernetes.io/component': 'speaker' }
+  const spec = { nodeName: 'node-9', serviceAccountName: 'speaker', containers: [{ name: 'speaker', image: 'none' }] }
+  const theirs = {
+    apiVersion: 'v1',
+    kind: 'Pod',
+    metadata: { name: 'theirs', namespace: 'metallb-system', labels },
+    spec,
+  }
+  await client.create(theirs)
+  await assert.rejects(client.create(replacing(newPool, 'a')), /MetalLB's speakers run \(on node-9\)/)
+  await client.patchStatus(theirs, { phase: 'Succeeded' })
+
+  await apply(client, [replacing(newPool, 'a'), replacing(newPeer, 'tor')])
+  await statusOf('web', 'near,rack')
+  const isMoved = (web?: Manifest) => web?.metadata.annotations?.['metallb.io/ip-allocated-from-pool'] === 'b'
+  await observed(client, { path: SERVICES, name: 'web' }, isMoved, 'web is in the new pool')
+  for (const old of [pool('a', ''), peer('tor', '')]) await client.delete(old)
+  await apply(client, [service('last'), endpointSlice('last', [NODE])])
+  await statusOf('last', 'near,rack')
+  assert.deepEqual(fieldAt(await client.get(`${SERVICES}/web`), 'status', 'loadBalancer'), held)
+  assert.deepEqual([tor.sessions, tor.open], [sessions, 1])
+})
+
 test('nothing was refused to controller and speaker', () => {
   const refused = server.auditEvents().filter(({ responseStatus, user }) => {
     return responseStatus?.code === 403 && user.username.startsWith('system:serviceaccount:metallb-system:')

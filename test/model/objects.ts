@@ -36,6 +36,11 @@ export const pool = (
 export const peer = (name: string, spec: object = {}): KubeObject =>
   metallb('BGPPeer', name, { myASN: 64500, peerASN: 64501, peerAddress: '192.0.2.254', ...spec })
 
+/** The same pool or peer with the annotation metallb.io/replaces. */
+export function replacing(object: KubeObject, names: string): KubeObject {
+  return { ...object, metadata: { ...object.metadata, annotations: { 'metallb.io/replaces': names } } }
+}
+
 /** A GlobalService in the namespace default. */
 export const globalService = (name: string, spec: object = {}): KubeObject => {
   const object = metallb('GlobalService', name, spec, { namespace: 'default' })

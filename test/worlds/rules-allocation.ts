@@ -38,7 +38,7 @@ export const ALLOCATION_RULES = [
     [
       'pool-agrees',
       'a requested pool and requested addresses must fit',
-      "if (pool !== '' && pool !== bid.pool)",
+      "if (pool !== '' && !ledger.means(pool, bid.pool))",
       'if (false)',
     ],
   ]),
@@ -70,7 +70,7 @@ export const ALLOCATION_RULES = [
     [
       'pool-by-name-full',
       'a requested pool that is full is not replaced by another',
-      '?? whyNothingFree(ledger, request, [pool])',
+      '?? whyNothingFree(ledger, request, pools)',
       '?? allocateAutomatically(ledger, request)',
     ],
     [

@@ -137,7 +137,7 @@ export const CONTROLLER_RULES = [
     [
       '9-other-pool-asked',
       'a Service that asks for another pool leaves the one it is in',
-      "const isElsewhere = pool !== '' && pool !== found.bid.pool // row 9",
+      "const isElsewhere = pool !== '' && !ledger.means(pool, found.bid.pool) // row 9",
       'const isElsewhere = false',
     ],
     [

@@ -71,8 +71,8 @@ export const ORDER_RULES = [
     [
       'better-pool-moves-nobody',
       'a pool that turns manual or less preferred takes no address away',
-      "const isElsewhere = pool !== '' && pool !== found.bid.pool // row 9",
-      "const isElsewhere = !ledger.pool(found.bid.pool)?.autoAssign || (pool !== '' && pool !== found.bid.pool)",
+      "const isElsewhere = pool !== '' && !ledger.means(pool, found.bid.pool) // row 9",
+      "const isElsewhere = !ledger.pool(found.bid.pool)?.autoAssign || (pool !== '' && !ledger.means(pool, found.bid.pool))",
     ],
   ]),
 ]

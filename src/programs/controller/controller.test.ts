@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { node } from '../../../test/model/objects.ts'
+import { node, replacing } from '../../../test/model/objects.ts'
 import { MemoryObjects } from '../../../test/sim/memory-objects.ts'
 import { ALLOCATED_FROM_POOL } from '../../ipam/converge.ts'
 import { Ledger } from '../../ipam/ledger.ts'
@@ -10,6 +10,7 @@ import { createLog } from '../../lib/log.ts'
 import type { KubeObject } from '../../lib/object.ts'
 import { Controller } from './controller.ts'
 import { CONDITION, holdingOf } from './holding.ts'
+import { holdersIn } from './services.ts'
 
 const meta = (name: string, namespace: string, annotations: Record<string, string> = {}) => ({
   name,
@@ -231,6 +232,32 @@ test('an invalid configuration is held back: what there is keeps working on the 
   assert.equal(state?.status['result'], 'Invalid')
   assert.match(String(state?.status['errorSummary']), /192\.0\.2\.15/)
   await controller.stop()
+})
+
+test('a pool is split by a tool that prunes later: Services keep their addresses, whichever of the two they name', async () => {
+  const naming = (name: string, own: string, more = {}) => service(name, { 'metallb.io/address-pool': own, ...more })
+  const { api, ipsOf, controller } = await rig(pool('lan', '192.0.2.10-192.0.2.14'), naming('gw', 'lan'))
+  const poolOf = (name: string) => api.objects.get(`Service/default/${name}`)?.metadata.annotations[ALLOCATED_FROM_POOL]
+  api.apply(replacing(pool('gateway', '192.0.2.10-192.0.2.11'), 'lan'))
+  await controller.settled()
+  assert.deepEqual([ipsOf('gw'), poolOf('gw')], [['192.0.2.10'], 'gateway'])
+  assert.deepEqual(
+    controller.counters().map(({ name, availableIPv4 }) => `${name} ${availableIPv4}`),
+    ['gateway 1', 'lan 3'],
+  )
+  assert.deepEqual(holdersIn(controller.view, 'lan'), ['default/gw'], 'whoever deletes the old pool now is warned')
+  api.apply(naming('asks', 'lan', { 'metallb.io/loadBalancerIPs': '192.0.2.11' }))
+  await controller.settled()
+  api.apply(naming('more', 'gateway'))
+  await controller.settled()
+  assert.deepEqual([ipsOf('asks'), ipsOf('more')], [['192.0.2.11'], ['192.0.2.12']])
+  await controller.stop()
+  const next = await startOn(api)
+  assert.deepEqual(['gw', 'asks', 'more'].map(ipsOf), [['192.0.2.10'], ['192.0.2.11'], ['192.0.2.12']])
+  api.apply(pool('lan', '192.0.2.12-192.0.2.14'))
+  await next.settled()
+  assert.deepEqual(ipsOf('asks'), [], 'without an overlap, a name means one pool again')
+  await next.stop()
 })
 
 test('without a single valid configuration nothing is given and nothing is taken', async () => {

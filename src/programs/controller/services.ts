@@ -10,6 +10,7 @@ import { parseIp } from '../../lib/ip.ts'
 import type { KubeObject, ObjectEvent } from '../../lib/object.ts'
 import type { Problem } from '../../lib/problem.ts'
 import { fieldAt } from '../../lib/unchecked.ts'
+import { annotation } from '../../model/annotations.ts'
 import { handles, parseService, type Service } from '../../model/service.ts'
 import { type Condition, type Holding, holdingOf } from './holding.ts'
 
@@ -132,9 +133,11 @@ export class Services {
   }
 }
 
-/** The Services (`namespace/name`) that hold addresses of this pool, sorted. */
+/** The Services (`namespace/name`) that hold addresses of this pool, or name it and hold those of its partner; sorted. */
 export function holdersIn({ services }: Readonly<{ services: Pick<Services, 'values'> }>, pool: string): string[] {
-  const holders = [...services.values()].filter(({ held }) => held.pool === pool && held.ips.length > 0)
+  const holders = [...services.values()].filter(
+    ({ held, service }) => held.ips.length > 0 && (held.pool === pool || annotation(service, 'address-pool') === pool),
+  )
   return holders.map(({ service }) => service.key).toSorted()
 }
 

@@ -13,10 +13,12 @@ import {
   peer,
   pool,
   profile,
+  replacing,
 } from '../../../test/model/objects.ts'
 import type { KubeObject } from '../../lib/object.ts'
 import { partOf } from '../../model/reach.ts'
 import { Configuration } from './configuration.ts'
+import { textOf } from './last-valid.ts'
 
 const a = pool('a', ['192.0.2.0/24'])
 const ready = (time: string, addresses: object[] = []) =>
@@ -35,6 +37,7 @@ const CHANGES: [name: string, before: KubeObject | null, after: KubeObject, matt
   ['the same pool again', a, structuredClone(a), false],
   ['counters in a pool', a, { ...a, status: { assignedIPv4: 1 } }, false],
   ['annotations and versions of a pool', a, renewed(a), false],
+  ['what a pool replaces', a, replacing(a, 'b'), true],
   ['addresses of a pool', a, pool('a', ['192.0.2.0/25']), true],
   ['labels of a pool', a, labelled(a, { tier: 'web' }), true],
   ['an advertisement', l2('x'), l2('x', { interfaces: ['eth0'] }), true],
@@ -232,3 +235,17 @@ for (const [name, wrong, stays, lacks] of HELD) {
     assert.equal(configuration.obstacle('n2') === null, name === 'a BGPPeer of one node')
   })
 }
+
+test('the last valid configuration knows which pools and peers replace others', () => {
+  const objects = [node('n1'), a, replacing(pool('b', ['192.0.2.0/25']), 'a'), peer('p'), replacing(peer('q'), 'p')]
+  const [first, next] = [new Configuration(NAMESPACE), new Configuration(NAMESPACE)]
+  for (const object of objects) first.apply({ type: 'applied', object })
+  for (const object of [node('n1'), pool('a', ['x']), peer('p', { myASN: 0 })]) next.apply({ type: 'applied', object })
+  const { pools } = first.reload() ?? {}
+  next.recall(textOf(first.valid))
+  assert.deepEqual(next.reload()?.pools, pools)
+  assert.deepEqual(
+    next.model?.peers.map(({ name }) => name),
+    ['q'],
+  )
+})

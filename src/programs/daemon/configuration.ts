@@ -9,6 +9,7 @@ import type { Scope } from '../../model/load.ts'
 import type { Model } from '../../model/model.ts'
 import { parseNode } from '../../model/node.ts'
 import { type Held, type ModelPart, PARTS } from '../../model/reach.ts'
+import { readAnnotations } from '../../model/replaces.ts'
 import { heldBack, obstacleTo } from './held-back.ts'
 import { validFrom } from './last-valid.ts'
 
@@ -162,5 +163,10 @@ function essenceOf(structure: Structure): unknown {
   if (!structure.ok) return [structure.problems, structure.rest]
   if (structure.object.kind === 'Node') return parseNode(structure.object)
   const { metadata, ...sections } = structure.object
-  return { labels: metadata.labels, problems: structure.problems, ...sections }
+  return {
+    labels: metadata.labels,
+    annotations: readAnnotations(metadata.annotations),
+    problems: structure.problems,
+    ...sections,
+  }
 }

@@ -6,8 +6,9 @@
  *   {"pools": [object…] | null, "layer2": [object…] | null, "newer": [generation…], "sound": generation | null}
  *   generation: {"objects": [object…], "unusable": [object…], "pools": [object…]}
  *
- * An object has apiVersion, kind, metadata with name, namespace and labels, and spec. If a part that an older program
- * wrote is not valid for this program, it counts as a part that was never valid.
+ * An object has apiVersion, kind, metadata with name, namespace, labels and the annotation metallb.io/replaces, and
+ * spec. If a part that an older program wrote is not valid for this program, it counts as a part that was never
+ * valid.
  */
 import { type KubeObject, keyOfObject } from '../../lib/object.ts'
 import { type Fields, fieldsOf, isRecord, listAt, parsedJson, textAt, textsOf } from '../../lib/unchecked.ts'
@@ -16,6 +17,7 @@ import type { Valid } from '../../model/compose.ts'
 import type { Generation } from '../../model/compose-bgp.ts'
 import { draftModel } from '../../model/load.ts'
 import { culpritsOf } from '../../model/reach.ts'
+import { readAnnotations } from '../../model/replaces.ts'
 
 type Objects = readonly KubeObject[]
 
@@ -45,7 +47,9 @@ function trimmed({ apiVersion, kind, metadata, spec }: KubeObject): Fields {
   const { name, namespace, labels } = metadata
   const { password = '', ...said } = fieldsOf(spec)
   const redacted = password === '' ? said : { ...said, password: REDACTED }
-  return { apiVersion, kind, metadata: { name, namespace, labels }, spec: redacted }
+  const annotations = readAnnotations(metadata.annotations)
+  const annotated = Object.keys(annotations).length > 0 && { annotations }
+  return { apiVersion, kind, metadata: { name, namespace, labels, ...annotated }, spec: redacted }
 }
 
 /** Reads what `textOf` returned, or any other text. Nodes and passwords are those of the current objects. */
@@ -95,7 +99,12 @@ function structureOf(value: unknown): ReturnType<typeof validateStructure> | nul
   return validateStructure({
     apiVersion,
     kind,
-    metadata: { name, namespace, labels: textsOf(metadata['labels']), annotations: {} },
+    metadata: {
+      name,
+      namespace,
+      labels: textsOf(metadata['labels']),
+      annotations: readAnnotations(textsOf(metadata['annotations'])),
+    },
     spec,
   })
 }

@@ -13,3 +13,12 @@ export const SPEAKER_SELECTORS: readonly string[] = LABELS.map((label) => `${lab
 export function isSpeakerPod(pod: unknown): boolean {
   return LABELS.some((label) => textAt(pod, 'metadata', 'labels', label) === SPEAKER)
 }
+
+/** The nodes on which one of these Pods is a speaker of MetalLB that has not ended, sorted. */
+export function metallbSpeakerNodes(pods: readonly unknown[]): readonly string[] {
+  const theirs = pods.filter((pod) => {
+    const isOurs = LABELS.every((label) => textAt(pod, 'metadata', 'labels', label) === SPEAKER)
+    return isSpeakerPod(pod) && !isOurs && !['Succeeded', 'Failed'].includes(textAt(pod, 'status', 'phase'))
+  })
+  return [...new Set(theirs.map((pod) => textAt(pod, 'spec', 'nodeName')))].filter((node) => node !== '').toSorted()
+}

@@ -23,11 +23,11 @@ export function* poolWarnings(subject: Subject): Generator<Problem> {
     if (!object) continue
     const positions = positionsOf(object)
     for (const block of pool.blocks) {
-      const field = `spec.addresses[${positions.get(block.text) ?? 0}]`
+      const field = `spec.addresses[${positions.get(block.entry ?? block.text) ?? 0}]`
       for (const words of blockFlaws(block, pool, { subject, owned: nodes.get(block) ?? [] }))
         yield warning(object, { field, ...words })
     }
-    if (isUnadvertised(pool, subject)) {
+    if (isUnadvertised(pool, subject) && !(pool.partners && pool.blocks.length === 0)) {
       const message = `nothing advertises pool ${pool.name}, so its addresses reach nobody; add an L2Advertisement or a BGPAdvertisement for it`
       yield warning(object, { field: 'metadata.name', code: 'unadvertisedPool', message })
     }

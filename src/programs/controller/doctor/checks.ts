@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Everything that `metallb doctor` checks, in its order. Each check is a function of one snapshot. */
-import { compareIp, formatIp, type Ip } from '../../../lib/ip.ts'
+import { compareIp } from '../../../lib/ip.ts'
 import { conditionOf, type KubeObject } from '../../../lib/object.ts'
-import type { Range } from '../../../lib/prefix.ts'
+import { formatRange, gapsIn, overlap } from '../../../lib/prefix.ts'
 import type { Problem } from '../../../lib/problem.ts'
 import { textAt } from '../../../lib/unchecked.ts'
 import { EXCLUDE_LABEL } from '../../../model/node.ts'
@@ -218,18 +218,10 @@ function withoutNodes(name: string, { draft: { model } }: Subject): readonly str
   const taken = [...model.nodes.values()].flatMap(({ addresses }) => addresses).toSorted(compareIp)
   const blocks = model.pools.find((pool) => pool.name === name)?.blocks ?? []
   return blocks.flatMap(({ text, range }) => {
-    const inside = taken.filter((ip) => ip.family === range.family && ip.bits >= range.first && ip.bits <= range.last)
-    return inside.length === 0 ? [text] : gapsIn(range, inside)
-  })
-}
-
-function gapsIn({ family, first, last }: Range, taken: readonly Ip[]): readonly string[] {
-  const starts = [first, ...taken.map(({ bits }) => bits + 1n)]
-  const ends = [...taken.map(({ bits }) => bits - 1n), last]
-  const text = (bits: bigint) => formatIp({ family, bits })
-  return starts.flatMap((start, at) => {
-    const end = ends[at] ?? last
-    return start > end ? [] : [`${text(start)}-${text(end)}`]
+    const inside = taken
+      .map(({ family, bits }) => ({ family, first: bits, last: bits }))
+      .filter((one) => overlap(one, range))
+    return inside.length === 0 ? [text] : gapsIn(range, inside).map(formatRange)
   })
 }
 

@@ -63,6 +63,7 @@ export function explainPool(pool: Pool, { view }: Sources): Explanation {
     }
   })
   const nobody: Fact = { holds: false, about: '', text: 'no L2Advertisement or BGPAdvertisement selects this pool' }
+  if (pool.blocks.length === 0 && pool.partners) return replaced(pool.partners, 'addresses')
   return {
     ...QUIET,
     answer: `${fills.join(', ')}${pool.autoAssign ? '' : '; only Services that name it get addresses of it'}`,
@@ -76,7 +77,8 @@ export function explainPool(pool: Pool, { view }: Sources): Explanation {
 }
 
 /** Its sessions, as the speakers report them. */
-export async function explainPeer({ name, nodes }: Peer, { view, cluster }: Sources): Promise<Explanation> {
+export async function explainPeer({ name, nodes, partners }: Peer, { view, cluster }: Sources): Promise<Explanation> {
+  if (nodes.size === 0 && partners) return replaced(partners, 'sessions')
   const sessions = (await cluster.sessions())?.filter(({ peer }) => peer === name) ?? null
   const up = sessions?.filter(({ state }) => state === 'Established').length ?? 0
   const known = sessions
@@ -91,6 +93,10 @@ export async function explainPeer({ name, nodes }: Peer, { view, cluster }: Sour
       ...problemSteps(view.configuration.problems, 'BGPPeer', name),
     ].filter(({ facts }) => facts.length > 0),
   }
+}
+
+function replaced(by: readonly string[], what: string): Explanation {
+  return { ...QUIET, answer: `${list(by)} replaced it, and took over all its ${what}`, steps: [] }
 }
 
 function sessionFact({ node, state, message }: SessionRow): Fact {

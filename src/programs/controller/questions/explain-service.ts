@@ -166,7 +166,7 @@ function poolStep(service: Service, { pools }: Model, ledger: Ledger): ExplainSt
 /** Why this pool gives the Service no address; null if it could. The words are those of the refusal that it would get. */
 function passedOver(pool: Pool, service: Service, ledger: Ledger): string | null {
   const asked = annotation(service, 'address-pool') ?? ''
-  if (asked !== '' && asked !== pool.name) return `the Service asks for pool ${asked}`
+  if (asked !== '' && !ledger.means(asked, pool.name)) return `the Service asks for pool ${asked}`
   const { wanted } = requestOf(service)
   if (asked === '' && !pool.autoAssign && wanted.ok && wanted.ips.length === 0)
     return 'has autoAssign off, and the Service does not name it'

@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import {
   bgp,
   community,
+  core,
   host,
   l2,
   metallb,
@@ -12,6 +13,7 @@ import {
   peer,
   pool,
   profile,
+  replacing,
 } from '../../../../test/model/objects.ts'
 import type { KubeApi } from '../../../kube/api.ts'
 import { KubeFault } from '../../../kube/api.ts'
@@ -77,10 +79,37 @@ const n2 = { nodeSelectors: [host('n2')] }
 const NODES = [node('n1'), node('n2')]
 const OTHER_PEER = { peerAddress: '192.0.2.253' }
 
+const OURS = { component: 'speaker', 'app.kubernetes.io/component': 'speaker' }
+const speaker = (labels: Record<string, string>, phase = 'Running') =>
+  core('Pod', 'speaker', { spec: { nodeName: 'n1' }, status: { phase } }, { labels })
+const NEW_POOL = replacing(pool('b', [A]), 'a')
+const OVERLAP = ['spec.addresses[0] poolOverlap']
+
 type Row = readonly [string, readonly KubeObject[], Operation, KubeObject, readonly string[]]
 
 /** [what is tried, existing objects, operation, object, `field code` of each cause of the refusal] */
 const CASES: readonly Row[] = [
+  // metallb.io/replaces
+  ['a pool replaces another', [pool('a', [A]), speaker(OURS)], 'CREATE', NEW_POOL, []],
+  ['the old pool comes after the new one', [NEW_POOL], 'CREATE', pool('a', [A]), []],
+  ['the annotation goes too early', [pool('a', [A]), NEW_POOL], 'UPDATE', pool('b', [A]), OVERLAP],
+  ['a peer replaces another', [peer('p'), ...NODES], 'CREATE', replacing(peer('q'), 'p'), []],
+  ['the old peer comes after the new one', [replacing(peer('q'), 'p')], 'CREATE', peer('p'), []],
+  [
+    'beside a speaker of MetalLB’s manifests',
+    [pool('a', [A]), speaker({ component: 'speaker' })],
+    'CREATE',
+    NEW_POOL,
+    OVERLAP,
+  ],
+  ['beside one that has ended', [pool('a', [A]), speaker({ component: 'speaker' }, 'Failed')], 'CREATE', NEW_POOL, []],
+  [
+    'beside a speaker of MetalLB’s chart',
+    [replacing(peer('q'), 'p'), ...NODES, speaker({ 'app.kubernetes.io/component': 'speaker' })],
+    'CREATE',
+    peer('p'),
+    ['spec.peerAddress peersShareAddress'],
+  ],
   // IPAddressPool
   ['a first pool', [], 'CREATE', pool('a', [A]), []],
   ['a pool beside another', [pool('a', [A])], 'CREATE', pool('b', [B]), []],
@@ -338,7 +367,28 @@ const SENTENCES: readonly (readonly [string, readonly KubeObject[], Operation, K
     [pool('a', [A])],
     'CREATE',
     pool('b', [A]),
-    'IPAddressPool b spec.addresses[0]: "192.0.2.0/28" of pool b overlaps "192.0.2.0/28" of pool a; every address may be in one pool only once (poolOverlap)',
+    'IPAddressPool b spec.addresses[0]: "192.0.2.0/28" of pool b overlaps "192.0.2.0/28" of pool a; every address may be in one pool only once; if b replaces a, give b the annotation metallb.io/replaces: a (poolOverlap)',
+  ],
+  [
+    'the way out for the new object, whichever name is later',
+    [peer('z')],
+    'CREATE',
+    peer('a'),
+    'BGPPeer z spec.peerAddress: BGPPeer z leads to 192.0.2.254 port 179 from the same nodes, and so does BGPPeer a; keep one of them, or give them nodeSelectors that share no node; if a replaces z, give a the annotation metallb.io/replaces: z (peersShareAddress)',
+  ],
+  [
+    'MetalLB’s speakers',
+    [pool('a', [A]), speaker({ component: 'speaker' })],
+    'CREATE',
+    NEW_POOL,
+    `IPAddressPool b spec.addresses[0]: "192.0.2.0/28" of pool b overlaps "192.0.2.0/28" of pool a; every address may be in one pool only once; the annotation metallb.io/replaces does not help while MetalLB's speakers run (on n1) (poolOverlap)`,
+  ],
+  [
+    'two that replace each other',
+    [pool('a', [B]), NEW_POOL],
+    'UPDATE',
+    replacing(pool('a', [B]), 'b'),
+    'IPAddressPool a metadata.annotations["metallb.io/replaces"]: IPAddressPools a and b replace each other; remove the annotation from the one that is to go (invalidReplaces); 1 more of the kind invalidReplaces',
   ],
   [
     'profile and peer',

@@ -3,16 +3,27 @@ import { isDeepStrictEqual } from 'node:util'
 import type { AdmissionRefusal, AdmissionRequest, AdmissionVerdict } from '../../../kube/admission-review.ts'
 import { type KubeApi, KubeFault, type KubeRequest } from '../../../kube/api.ts'
 import { pagesOf } from '../../../kube/list.ts'
-import { BFD_PROFILES, BGP_PEERS, COMMUNITIES, NODES, pathOf, type Resource, SECRETS } from '../../../kube/resource.ts'
+import {
+  BFD_PROFILES,
+  BGP_PEERS,
+  COMMUNITIES,
+  NODES,
+  PODS,
+  pathOf,
+  type Resource,
+  SECRETS,
+} from '../../../kube/resource.ts'
 import { Trimmer } from '../../../kube/trim.ts'
-import { type KubeObject, keyOfObject, keyOfRef } from '../../../lib/object.ts'
+import { type KubeObject, keyOfObject, keyOfRef, REPLACES } from '../../../lib/object.ts'
 import type { Problem } from '../../../lib/problem.ts'
 import type { Compute } from '../../../lib/turns.ts'
 import { validateStructure } from '../../../manifests/schema.ts'
-import { draftModel } from '../../../model/load.ts'
+import { draftModel, type Scope } from '../../../model/load.ts'
+import { replacedNames } from '../../../model/replaces.ts'
 import type { BGPPeerSpec } from '../../../model/resources.generated.ts'
 import { list } from '../../../model/wording.ts'
 import { sentenceOf } from '../../daemon/problem-log.ts'
+import { metallbSpeakerNodes } from '../../daemon/speaker-pods.ts'
 import type { Rule } from './rules.ts'
 
 type Context = Readonly<{
@@ -42,7 +53,8 @@ export async function admit(rule: Rule, request: AdmissionRequest, context: Cont
 /** Changes of labels or finalizers and deletions always pass, even if the object itself is invalid. */
 function isUntouched({ metadata, spec }: KubeObject, oldObject: KubeObject | null): boolean {
   if (oldObject === null) return false
-  return 'deletionTimestamp' in metadata || isDeepStrictEqual(spec, oldObject.spec)
+  const isReplacing = metadata.annotations[REPLACES] !== oldObject.metadata.annotations[REPLACES]
+  return 'deletionTimestamp' in metadata || (!isReplacing && isDeepStrictEqual(spec, oldObject.spec))
 }
 
 /**
@@ -50,20 +62,32 @@ function isUntouched({ metadata, spec }: KubeObject, oldObject: KubeObject | nul
  * so Nodes are read only if that assumption leads to a refusal.
  */
 async function judgeObject(rule: Rule, object: KubeObject, { api, namespace, compute }: Context): Promise<Judgement> {
-  if (api === null) return { ...PASS, refusals: (await compute(() => judge(object, [], namespace))).refusals }
+  if (api === null) return { ...PASS, refusals: (await compute(() => judge(object, [], { namespace }))).refusals }
   const asking = askFor(api)
   const lists = await Promise.all(
     [rule.resource, ...(rule.beside ?? [])].map((each) => listLive(asking, each, namespace)),
   )
   const existing = lists.flat()
-  const judgement = await compute(() => judge(object, existing, namespace))
+  const isPaired = await compute(() => replacesOrIsReplaced(object, existing))
+  const metallbNodes = isPaired ? metallbSpeakerNodes(await listLive(asking, PODS, namespace)) : []
+  const scope = { namespace, admission: { name: object.metadata.name, metallbNodes } }
+  const judgement = await compute(() => judge(object, existing, scope))
   if (judgement.missing.length > 0 && judgement.refusals.length === 0) {
-    const missing = await findMissing(judgement.missing, asking, { object, existing, namespace, compute })
+    const missing = await findMissing(judgement.missing, asking, { object, existing, scope, compute })
     return { ...judgement, missing }
   }
   if (!judgement.refusals.some(({ code }) => rule.perNode?.includes(code))) return judgement
   const nodes = await listLive(asking, NODES, '')
-  return await compute(() => judge(object, [...existing, ...nodes], namespace))
+  return await compute(() => judge(object, [...existing, ...nodes], scope))
+}
+
+/** Only such an object needs speakers that know the annotation metallb.io/replaces. */
+function replacesOrIsReplaced(object: KubeObject, existing: readonly KubeObject[]): boolean {
+  const { kind, metadata } = object
+  const names = replacedNames(object)
+  return existing.some((other) => {
+    return other.kind === kind && (names.includes(other.metadata.name) || replacedNames(other).includes(metadata.name))
+  })
 }
 
 /** What an object may name before it exists, by the code of the problem. */
@@ -73,7 +97,7 @@ const NAMED: ReadonlyMap<string, Resource> = new Map([
   ['unknownCommunity', COMMUNITIES],
 ])
 
-type Judged = Pick<Context, 'namespace' | 'compute'> & Readonly<{ object: KubeObject; existing: readonly KubeObject[] }>
+type Judged = Readonly<{ object: KubeObject; existing: readonly KubeObject[]; scope: Scope; compute: Compute }>
 
 /**
  * What is wrong with the references of the object: these kinds are read only if it has some. None if they cannot be
@@ -82,12 +106,12 @@ type Judged = Pick<Context, 'namespace' | 'compute'> & Readonly<{ object: KubeOb
 async function findMissing(
   unknown: readonly Problem[],
   asking: Asking,
-  { object, existing, namespace, compute }: Judged,
+  { object, existing, scope, compute }: Judged,
 ): Promise<readonly Problem[]> {
   const kinds = new Set(unknown.flatMap(({ code }) => NAMED.get(code) ?? []))
   try {
-    const named = await Promise.all(Array.from(kinds, (kind) => listLive(asking, kind, namespace)))
-    const { refusals, missing } = await compute(() => judge(object, [...existing, ...named.flat()], namespace))
+    const named = await Promise.all(Array.from(kinds, (kind) => listLive(asking, kind, scope.namespace)))
+    const { refusals, missing } = await compute(() => judge(object, [...existing, ...named.flat()], scope))
     return [...refusals, ...missing]
   } catch (thrown) {
     if (thrown instanceof KubeFault) return []
@@ -185,16 +209,16 @@ type Judgement = Readonly<{
  * configuration could not be repaired one object at a time. References to missing objects are accepted, as these may
  * still be created.
  */
-export function judge(candidate: KubeObject, existing: readonly KubeObject[], namespace: string): Judgement {
+export function judge(candidate: KubeObject, existing: readonly KubeObject[], scope: Scope): Judgement {
   const structure = validateStructure(candidate)
   if (!structure.ok) return { refusals: structure.problems.filter(isError), warnings: [], missing: [] }
   const readable = existing.flatMap(readableOf)
   const key = keyOfObject(candidate)
   const others = readable.filter((object) => keyOfObject(object) !== key)
-  const after = draftModel([...others, structure.object], { namespace }).problems
+  const after = draftModel([...others, structure.object], scope).problems
   const isOwn = ({ object }: Problem) => keyOfRef(object) === key
   const errors = after.filter(isError)
-  const known = errors.every(isOwn) ? [] : draftModel(readable, { namespace }).problems
+  const known = errors.every(isOwn) ? [] : draftModel(readable, scope).problems
   const before = new Set(known.map(fingerprint))
   return {
     refusals: errors.filter((problem) => isOwn(problem) || !before.has(fingerprint(problem))),

@@ -70,7 +70,7 @@ for (const { resource } of RULES) {
           spec: Object.assign({}, NEEDED[kind], given),
         }
         const before = process.cpuUsage()
-        judge(object, [], NAMESPACE)
+        judge(object, [], { namespace: NAMESPACE })
         const { user, system } = process.cpuUsage(before)
         const ms = (user + system) / 1000
         assert.ok(ms < MOST_MS, `${ms} ms for ${JSON.stringify(place(text.slice(0, 9)))}`)

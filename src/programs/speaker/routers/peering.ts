@@ -32,6 +32,7 @@ import { ownAddresses, routerIdOf } from './own-side.ts'
 import { PeerBfd } from './peer-bfd.ts'
 import { peerSetup } from './peer-setups.ts'
 import { isEstablished, type PeerReadings, perBgpPeer } from './peers-readings.ts'
+import { renamedPeers } from './renamed-peers.ts'
 import type { Routing } from './routing.ts'
 import { SessionLog } from './session-log.ts'
 
@@ -58,8 +59,14 @@ export type PeeringOptions = Readonly<{
   isRemoved?: (() => Promise<boolean>) | undefined
 }>
 
-/** `impossible`: no session is possible before the BGPPeer or this speaker is configured differently. Reported once. */
-export type SessionNews = PeerEvent | Readonly<{ type: 'impossible'; peer: string; why: string }>
+/**
+ * `impossible`: no session is possible before the BGPPeer or this speaker is configured differently. Reported once.
+ * `renamed`: another BGPPeer has taken over the sessions of this one.
+ */
+export type SessionNews =
+  | PeerEvent
+  | Readonly<{ type: 'impossible'; peer: string; why: string }>
+  | Readonly<{ type: 'renamed'; peer: string }>
 
 /** Time limit for routers to take what is on its way to them, when this speaker stops. */
 const TELLING_MS = 2000
@@ -169,9 +176,21 @@ export class Peering implements Routing {
     this.#peersBefore = before
     this.#model = model
     this.#peers = model.peers.filter(({ nodes }) => nodes.has(node))
+    for (const { from, to } of renamedPeers(before, this.#peers)) this.#rename(from, to)
     const leaving = leavingOf(model.nodes.get(node), { ignoreExcludeLabel, drainOnCordon, daemonSetDeleted: false })
     this.#drain.update(leaving, { announced })
     this.#apply(new Set(this.#peers.filter((peer) => before.some((one) => isMoved(one, peer))).map(({ name }) => name)))
+  }
+
+  /** The sessions go on under the new name. If more than the name is new, `#apply` ends them as for any change. */
+  #rename(from: string, to: string): void {
+    this.#bgp.rename(from, to)
+    const routerId = this.#routerIds.get(from)
+    if (routerId !== undefined) this.#routerIds.set(to, routerId)
+    this.#options.log.info(`BGPPeer ${to} takes over from BGPPeer ${from}`, { event: 'sessionRenamed', bgpPeer: to })
+    this.#tellSession({ type: 'renamed', peer: from })
+    const isUp = perBgpPeer(this.#bgp.peers()).some((view) => view.name === to && isEstablished(view))
+    if (isUp) this.#tellSession({ type: 'up', peer: to, local: null })
   }
 
   set(service: string, routes: readonly PeerRoute[]): void {

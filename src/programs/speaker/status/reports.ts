@@ -218,7 +218,7 @@ export class Reports {
   session(news: SessionNews): void {
     this.#announcements.session(news.peer, news.type === 'up')
     if (news.type === 'up') this.#sessions.up(news.peer)
-    else this.#sessions[news.type](news.peer, news.why)
+    else if (news.type !== 'renamed') this.#sessions[news.type](news.peer, news.why)
   }
 
   /** Call this when the other speakers, or what they tell, have changed. */
