@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { node, replacing } from '../../../test/model/objects.ts'
+import { host, node, peer, replacing } from '../../../test/model/objects.ts'
 import { MemoryObjects } from '../../../test/sim/memory-objects.ts'
 import { ALLOCATED_FROM_POOL } from '../../ipam/converge.ts'
 import { Ledger } from '../../ipam/ledger.ts'
@@ -233,6 +233,17 @@ test('an invalid configuration is held back: what there is keeps working on the 
   assert.match(String(state?.status['errorSummary']), /192\.0\.2\.15/)
   await controller.stop()
 })
+
+for (const selected of ['n2', 'nobody']) {
+  test(`an error in a BGPPeer for ${selected} leaves the controller's ConfigurationState Valid, and is still known`, async () => {
+    const odd = peer('odd', { bfdProfile: 'none', nodeSelectors: [host(selected)] })
+    const { api, controller } = await rig(node('n1'), node('n2'), pool('a', '192.0.2.0/24'), odd)
+    const state = api.statusWrites.findLast(({ object }) => object.kind === 'ConfigurationState')
+    assert.deepEqual([state?.status['result'], state?.status['errorSummary']], ['Valid', ''])
+    assert.ok(controller.view.configuration.problems.some(({ code }) => code === 'unknownBfdProfile'))
+    await controller.stop()
+  })
+}
 
 test('a pool is split by a tool that prunes later: Services keep their addresses, whichever of the two they name', async () => {
   const naming = (name: string, own: string, more = {}) => service(name, { 'metallb.io/address-pool': own, ...more })
