@@ -31,7 +31,8 @@ spec:
     serviceSelectors:
       - matchLabels: {tier: frontend}
 ---
-# A pool for Services that name it. The annotation says that other clusters announce its addresses, too:
+# A pool for Services that name it. The first annotation says that other clusters announce its addresses, too. The second
+# one lets it overlap an old pool until that is deleted; a BGPPeer can have it, too:
 apiVersion: metallb.io/v1beta1
 kind: IPAddressPool
 metadata:
@@ -40,6 +41,7 @@ metadata:
   labels: {reach: internet}
   annotations:
     fleet.metallb.io/shared: "true"
+    metallb.io/replaces: internet
 spec:
   addresses:
     - 203.0.113.0/24

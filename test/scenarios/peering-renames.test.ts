@@ -79,8 +79,10 @@ test('a renamed BGPPeer on an interface keeps its sessions with all routers ther
   const onLink = { peerAddress: '', interface: 'eth0' }
   const world = new PeeringWorld(torPeer(onLink))
   const places = ['fe80::1', 'fe80::2']
-  const routers = await Promise.all(places.map((place) => world.router(place, {}, [NODE_LOCAL])))
-  const node = await new PeeringNode(world).start()
+  const routers = await Promise.all(
+    places.map((place) => world.router(place, { families: ['ipv4', 'ipv6'], extendedNextHop: true }, [NODE_LOCAL])),
+  )
+  const node = await new PeeringNode(world, { addresses: [NODE_LOCAL] }).start()
   node.routers.hear('eth0', ...places)
   await world.until(() => node.isUp('tor') && node.isUp('tor%2'), 60_000, 'both sessions are up')
   world.api.apply(renamed(onLink))

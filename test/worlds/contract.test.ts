@@ -64,6 +64,12 @@ const WORLDS: readonly (readonly [string, string, string, 0 | 1])[] = [
     'steps.yaml --then --delete Service/default/first',
     0,
   ],
+  [
+    'metallb.io/replaces: the new pool and peer take over, and the old names mean them',
+    'split',
+    'split.yaml --then split.then.yaml',
+    0,
+  ],
   ['an added Service has null before', 'added', 'steps.yaml --then order-of-work.yaml', 1],
   [
     'the state is that of the last step, changes are against the step before',

@@ -35,6 +35,12 @@ const FILLED_IN_LATER = ['$RANGE', '$FIRST-$LAST', '192.0.2.0/$LENGTH', '$(RANGE
 
 const CASES: readonly (readonly [string, Files, readonly string[], number])[] = [
   [
+    'a pool may overlap the one that it replaces',
+    { 'pools.yaml': LAN + pool('new, annotations: {metallb.io/replaces: lan}', '192.0.2.0/27') },
+    [],
+    0,
+  ],
+  [
     'what other programs read is counted',
     {
       'apps/Chart.yaml': 'apiVersion: v2\nname: app\n',
