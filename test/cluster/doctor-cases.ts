@@ -4,7 +4,7 @@
  * doctor.long.test.ts runs this file in a namespace.
  */
 import assert from 'node:assert/strict'
-import { execFile, execFileSync } from 'node:child_process'
+import { execFile, execFileSync, spawnSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
 import { after, before, test } from 'node:test'
@@ -106,6 +106,26 @@ test('a selector admits what another one of the list excludes', async () => {
   const linux = { matchExpressions: [{ key: 'kubernetes.io/hostname', operator: 'Exists' }] }
   await client.apply(metallb('L2Advertisement', 'lan', { nodeSelectors: [notR1, linux] }))
   await commandMends('exclusionUndone')
+})
+
+test('a BGPPeer for no node has an error: no ConfigurationState says so, but doctor, status and the metric of the alert do', async () => {
+  const spec = {
+    myASN: 64_500,
+    peerASN: 64_501,
+    peerAddress: '192.168.1.1',
+    bfdProfile: 'none',
+    nodeSelectors: [{ matchLabels: { rack: 'r9' } }],
+  }
+  const odd = await client.create(metallb('BGPPeer', 'odd', spec, 'v1beta2'))
+  await symptoms('unknownBfdProfile', true)
+  const status = spawnSync(LAUNCHER, ['status', '--run-dir', pod.runDirectory], { encoding: 'utf8' })
+  assert.match(status.stdout, /in use, with 1 error\s+BGPPeer odd /)
+  const metrics = await fetch(`http://${pod.address}:7472/metrics`)
+  assert.match(await metrics.text(), /^metallb_k8s_client_config_stale_bool 1$/m)
+  const state = await client.get(`/apis/metallb.io/v1beta1/namespaces/${HOME}/configurationstates/controller`)
+  assert.equal(fieldAt(state, 'status', 'result'), 'Valid')
+  await client.delete(odd)
+  await symptoms('unknownBfdProfile', false)
 })
 
 test('kube-proxy is in IPVS mode without strictARP', async () => {

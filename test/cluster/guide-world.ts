@@ -15,6 +15,10 @@ import { createNode } from '../../lab/cluster/objects.ts'
 import { observed, observedAll } from '../../lab/cluster/observe.ts'
 import { ClusterProgram } from '../../lab/cluster/program.ts'
 import { scratchDirectory } from '../../lab/cluster/scratch.ts'
+import type { StatusDocument } from '../../src/programs/controller/questions/status-document.ts'
+import { sentenceOf } from '../../src/programs/daemon/problem-log.ts'
+import { askLocal } from '../../src/programs/listeners/ask-local.ts'
+import { eventually } from '../interop/bgp-scene.ts'
 import { ip, makeWire } from '../lab/wire-namespace.ts'
 import { conditionOf, ipOf } from './controller-stage.ts'
 
@@ -42,6 +46,8 @@ export class GuideWorld {
   readonly client: ApiClient
   readonly programs: ClusterProgram[] = []
   readonly #env: NodeJS.ProcessEnv
+  /** Its run directory. */
+  #lastController = ''
 
   constructor(server: ApiServer) {
     this.server = server
@@ -99,6 +105,7 @@ export class GuideWorld {
   /** Starts a program with the rights of its service account. */
   start(name: 'controller' | 'speaker', { args = SILENT, env = {}, ...rest }: StartOptions = {}): ClusterProgram {
     const runDirectory = rest.runDirectory ?? scratchDirectory(name)
+    if (name === 'controller') this.#lastController = runDirectory
     const own = ['--kubeconfig', this.server.kubeconfigFor(name), '--run-dir', runDirectory]
     const program = new ClusterProgram([name, ...own, ...args], { env })
     this.programs.push(program)
@@ -174,15 +181,28 @@ export class GuideWorld {
     })
   }
 
-  /** Resolves with the controller's ConfigurationState when its result is this one and its summary has these words. */
+  /**
+   * Resolves when the controller that was started last finds no error, or errors with these words. Its ConfigurationState
+   * would not do: that leaves BGP to the speakers.
+   */
   async configured(result: 'Valid' | 'Invalid', ...words: readonly string[]): Promise<void> {
-    const place = { path: `${OURS}/configurationstates`, name: 'controller' }
-    const holds = (state: Manifest | undefined) => {
-      const status = fieldAt(state, 'status')
-      const summary = JSON.stringify(fieldAt(status, 'errorSummary') ?? '')
-      return fieldAt(status, 'result') === result && words.every((word) => summary.includes(word))
+    let said = ''
+    const probe = async () => {
+      const text = await askLocal({ program: 'controller', runDirectory: this.#lastController }, 'status').catch(
+        () => null,
+      )
+      if (text === null) return undefined
+      const { configured, heldBack, warnings }: StatusDocument = JSON.parse(text)
+      const errors = [
+        ...heldBack.flatMap((part) => part.errors),
+        ...warnings.filter(({ severity }) => severity === 'error'),
+      ]
+      said = [...heldBack.map(({ message }) => message), ...errors.map(sentenceOf)].join('\n')
+      const isSo =
+        result === 'Valid' ? configured && said === '' : said !== '' && words.every((word) => said.includes(word))
+      return isSo || undefined
     }
-    await observed(this.client, place, holds, `the configuration is ${result}: ${words.join(', ')}`)
+    await eventually(probe, () => `the configuration is not ${result} (${words.join(', ')}): ${said}`)
   }
 
   /** Resolves when these pools, and no others, say that they have this many IPv4 addresses to give. */

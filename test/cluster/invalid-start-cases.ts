@@ -112,13 +112,14 @@ test('an error in a BGPPeer for another node: here BGP goes on with the new conf
   await speaker.said(isMissing)
   await apply(client, [peer('spine', '10.0.0.3', NODE)])
   await routed(spine, await addressOf(server, 'held'))
-  await summaryMatches(`speaker-${NODE}`, /BGP on node-2 stays as it was/)
+  for (const name of [`speaker-${NODE}`, 'controller']) await summaryMatches(name, /^$/)
 })
 
 test('an error in one for this node: new pools and Services work, Layer 2 answers, and BGP stays as it was', async () => {
   await apply(client, [peer('spine', '10.0.0.3', NODE, { bfdProfile: 'none' })])
   await summaryMatches(`speaker-${NODE}`, /^BGP stays as it was/)
-  await summaryMatches('controller', /BGPPeer spine/)
+  await controller.said((line) => isMissing(line) && String(line['object']).endsWith('/spine'))
+  await summaryMatches('controller', /^$/)
   await apply(client, [pool('more', '198.51.100.0/24')])
   const address = await serve('new', { 'metallb.io/address-pool': 'more' })
   assert.match(address, /^198\.51\.100\./)

@@ -282,7 +282,7 @@ export class Controller {
   #report(): void {
     const ofConfiguration = [...this.#sourceProblems, ...this.#configuration.problems]
     this.#problemLog.report([...ofConfiguration, ...this.#services.problems()])
-    this.#term?.report(ofConfiguration)
+    this.#term?.report(ofConfiguration, [...this.#sourceProblems, ...this.#configuration.problemsOf(null)])
   }
 }
 

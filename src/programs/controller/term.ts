@@ -144,9 +144,9 @@ export class Term {
     this.#pacedStatuses.poke()
   }
 
-  /** Takes all problems of the configuration. */
-  report(problems: readonly Problem[]): void {
-    reportConfiguration(problems, { ...this.#options, writer: this.#writer })
+  /** Takes all problems of the configuration, and those of them that belong in the controller's ConfigurationState. */
+  report(problems: readonly Problem[], own: readonly Problem[]): void {
+    reportConfiguration(own, { ...this.#options, writer: this.#writer })
     this.#heldBack.report(problems)
   }
 

@@ -19,6 +19,7 @@ import type { KubeObject } from '../../lib/object.ts'
 import { partOf } from '../../model/reach.ts'
 import { Configuration } from './configuration.ts'
 import { textOf } from './last-valid.ts'
+import { summaryOf } from './problem-log.ts'
 
 const a = pool('a', ['192.0.2.0/24'])
 const ready = (time: string, addresses: object[] = []) =>
@@ -249,3 +250,27 @@ test('the last valid configuration knows which pools and peers replace others', 
     ['q'],
   )
 })
+
+/** [name, an object with an error, whose ConfigurationState says so] */
+const CONCERNED: readonly (readonly [string, KubeObject, string])[] = [
+  ['a BGPPeer for one node', peer('p', { bfdProfile: 'none', nodeSelectors: [host('n2')] }), 'n2'],
+  ['the same, invalid by its schema', peer('p', { myASN: 'x', nodeSelectors: [host('n2')] }), 'n2'],
+  ['a BGPPeer for no node', peer('p', { bfdProfile: 'none', nodeSelectors: [host('n9')] }), ''],
+  ['a BGPPeer for all nodes', peer('p', { bfdProfile: 'none' }), 'n1 n2'],
+  ['a BGPAdvertisement for one node', bgp('x', { communities: ['none'], nodeSelectors: [host('n1')] }), 'n1'],
+  [
+    'an L2Advertisement, which holds back all nodes',
+    l2('x', { ipAddressPools: ['a', 'a'], nodeSelectors: [host('n1')] }),
+    'n1 n2',
+  ],
+  ['a pool', pool('b', ['x']), 'controller n1 n2'],
+]
+for (const [name, wrong, expected] of CONCERNED) {
+  test(`whom an error concerns: ${name}`, () => {
+    const configuration = new Configuration(NAMESPACE)
+    for (const object of [node('n1'), node('n2'), a, wrong]) configuration.apply({ type: 'applied', object })
+    configuration.reload()
+    const concerned = [null, 'n1', 'n2'].filter((one) => summaryOf(configuration.problemsOf(one)) !== '')
+    assert.equal(concerned.map((one) => one ?? 'controller').join(' '), expected)
+  })
+}

@@ -8,10 +8,11 @@ import { isConfiguration } from '../../model/inventory.ts'
 import type { Scope } from '../../model/load.ts'
 import type { Model } from '../../model/model.ts'
 import { parseNode } from '../../model/node.ts'
-import { type Held, type ModelPart, PARTS } from '../../model/reach.ts'
+import { type Held, type ModelPart, nodesOf, PARTS, partOf } from '../../model/reach.ts'
 import { readAnnotations } from '../../model/replaces.ts'
 import { heldBack, obstacleTo } from './held-back.ts'
 import { validFrom } from './last-valid.ts'
+import { HELD_BACK } from './problem-log.ts'
 
 /**
  * The objects that make up the configuration, and the model in use. An error holds back only the part that its object
@@ -26,6 +27,8 @@ export class Configuration {
   #stale = true
   #inUse: Composition = NOTHING
   #problems: readonly Problem[] = []
+  /** The last result of `problemsOf`, which each turn of a daemon asks for. */
+  #own: Readonly<{ node: string | null; problems: readonly Problem[] }> | null = null
   #updates = 0
 
   /** `namespace` is the one whose metallb.io objects count, usually metallb-system; `here` is the rest of the scope. */
@@ -65,6 +68,33 @@ export class Configuration {
   /** Problems of the current objects, and which parts stay as they were because of them. */
   get problems(): readonly Problem[] {
     return this.#problems
+  }
+
+  /**
+   * The problems for the ConfigurationState of the speaker on this node, or (null) of the controller. As in MetalLB, a
+   * speaker leaves out errors in BGP objects for other nodes, and the controller speaks only of pools and Communities.
+   */
+  problemsOf(node: string | null): readonly Problem[] {
+    if (this.#own?.node === node) return this.#own.problems
+    const held = this.held.filter(({ part, nodes }) =>
+      node === null ? part === 'pools' : (nodes?.includes(node) ?? true),
+    )
+    const others = this.#problems.filter(({ code, object }) => code !== HELD_BACK && this.#concerns(object, node))
+    this.#own = { node, problems: [...heldBack(held), ...others] }
+    return this.#own.problems
+  }
+
+  #concerns(ref: ObjectRef, node: string | null): boolean {
+    const part = partOf(ref)
+    if (node === null) return part === null || part === 'pools' || ref.kind === 'Community'
+    const [object, own] = [this.#objectAt(ref), this.#objectAt({ kind: 'Node', namespace: '', name: node })]
+    return part !== 'bgp' || !object || !own || nodesOf(object, new Map([[node, parseNode(own)]])).has(node)
+  }
+
+  /** The current object, as far as it can be read. */
+  #objectAt({ kind, namespace, name }: ObjectRef): KubeObject | undefined {
+    const structure = this.#objects.get(keyOf(kind, namespace, name))
+    return structure && (structure.ok ? structure.object : structure.rest)
   }
 
   /** The model in use; null until there were valid pools. */
@@ -107,9 +137,8 @@ export class Configuration {
   }
 
   /** The uid of the current object; undefined if there is none, or if a file holds it. */
-  uidOf({ kind, namespace, name }: ObjectRef): string | undefined {
-    const structure = this.#objects.get(keyOf(kind, namespace, name))
-    return structure && (structure.ok ? structure.object : structure.rest).metadata.uid
+  uidOf(ref: ObjectRef): string | undefined {
+    return this.#objectAt(ref)?.metadata.uid
   }
 
   /**
@@ -134,6 +163,7 @@ export class Configuration {
     this.#inUse = this.composedWith([])
     const { model, problems, held } = this.#inUse
     this.#stale = false
+    this.#own = null
     this.#problems = [...heldBack(held), ...structures.flatMap((structure) => structure.problems), ...problems]
     return model
   }

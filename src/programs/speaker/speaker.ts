@@ -237,9 +237,10 @@ export class Speaker {
     if (this.#configuration.stale) this.#reconfigure()
     if (this.#membersStale || this.#worldStale) this.#refreshWorld()
     const isDecided = this.#options.ignoreExcludeLabel !== null
-    const problems = this.#configuration.problems.filter(({ code }) => !(isDecided && EXCLUDE_LABEL_CODES.has(code)))
+    const counts = ({ code }: Problem) => !(isDecided && EXCLUDE_LABEL_CODES.has(code))
+    const problems = this.#configuration.problems.filter(counts)
     this.#problemLog.report([...this.#sourceProblems, ...problems, ...this.#catalog.problems()])
-    this.#observer?.problems(problems)
+    this.#observer?.problems(this.#configuration.problemsOf(this.#options.node).filter(counts))
     if (!this.#world) return
     for (const key of this.#dirty) {
       this.#dirty.delete(key)

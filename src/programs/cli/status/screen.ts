@@ -47,7 +47,10 @@ function configuration({ heldBack, warnings }: StatusDocument): ScreenSection | 
   const items = heldBack.map(({ message, errors }) => {
     return { head: message, sentences: errors.map((error) => `${sentenceOf(error)} (${error.code})`) }
   })
-  const summary = heldBack.length > 0 ? 'held back by errors' : `in use, with ${count(warnings.length, 'warning')}`
+  // An error holds nothing back if its object selects no node.
+  const idle = warnings.filter(({ severity }) => severity === 'error').length
+  const found = idle > 0 ? count(idle, 'error') : count(warnings.length, 'warning')
+  const summary = heldBack.length > 0 ? 'held back by errors' : `in use, with ${found}`
   return { title: 'CONFIGURATION', summary, items, rest: warnings.map((one) => `${sentenceOf(one)} (${one.code})`) }
 }
 
