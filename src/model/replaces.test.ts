@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { bgp, host, l2, load, node, peer, pool, replacing, summarize } from '../../test/model/objects.ts'
 import type { KubeObject } from '../lib/object.ts'
 import type { Model } from './model.ts'
@@ -46,8 +46,8 @@ const POOLS: readonly (readonly [string, readonly KubeObject[], readonly string[
   ['the old pool is gone', [replacing(gateway, 'lan')], ['gateway: 192.0.2.129/32 ()']],
   ['a pool names itself', [replacing(gateway, 'gateway')], ['gateway: 192.0.2.129/32 ()']],
 ]
-for (const [name, objects, expected] of POOLS) {
-  test(`replaces: ${name}`, () => {
+for (const [title, objects, expected] of POOLS) {
+  test(`replaces: ${title}`, () => {
     const described = modelOf(...objects).pools.map(({ name, blocks, partners = [] }) => {
       return `${name}: ${blocks.map(({ text }) => text).join(' ')} (${partners.join()})`
     })
@@ -107,8 +107,8 @@ for (const [name, objects, expected] of REFUSED) {
 }
 
 test('replaces: each address belongs to the newest pool that has it, and to no other', () => {
-  const range = fc.tuple(fc.nat(15), fc.nat(15)).map((ends) => ends.toSorted((a, b) => a - b))
-  const property = fc.property(fc.array(range, { minLength: 2, maxLength: 6 }), (ranges) => {
+  const entry = fc.tuple(fc.nat(15), fc.nat(15)).map((ends) => ends.toSorted((a, b) => a - b))
+  const property = fc.property(fc.array(entry, { minLength: 2, maxLength: 6 }), (ranges) => {
     const objects = ranges.map(([first, last], at) => {
       return replacing(pool(SIX[at] ?? '', [`0.0.0.${first}-0.0.0.${last}`]), SIX.slice(0, at).join())
     })

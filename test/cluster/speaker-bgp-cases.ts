@@ -287,6 +287,8 @@ const replacing = (object: Manifest, name: string): Manifest => ({
   metadata: { ...object.metadata, annotations: { 'metallb.io/replaces': name } },
 })
 
+const isMoved = (web?: Manifest) => web?.metadata.annotations?.['metallb.io/ip-allocated-from-pool'] === 'b'
+
 test('apply, then prune: a pool and a BGPPeer get new names, and address and session stay', async () => {
   const [newPool, newPeer] = [pool('b', '192.0.2.1-192.0.2.9'), peer('rack', ROUTER.address, { peerPort: TOR_PORT })]
   const { sessions } = tor
@@ -306,7 +308,6 @@ test('apply, then prune: a pool and a BGPPeer get new names, and address and ses
 
   await apply(client, [replacing(newPool, 'a'), replacing(newPeer, 'tor')])
   await statusOf('web', 'near,rack')
-  const isMoved = (web?: Manifest) => web?.metadata.annotations?.['metallb.io/ip-allocated-from-pool'] === 'b'
   await observed(client, { path: SERVICES, name: 'web' }, isMoved, 'web is in the new pool')
   for (const old of [pool('a', ''), peer('tor', '')]) await client.delete(old)
   await apply(client, [service('last'), endpointSlice('last', [NODE])])

@@ -245,8 +245,9 @@ for (const selected of ['n2', 'nobody']) {
   })
 }
 
+const naming = (name: string, own: string, more = {}) => service(name, { 'metallb.io/address-pool': own, ...more })
+
 test('a pool is split by a tool that prunes later: Services keep their addresses, whichever of the two they name', async () => {
-  const naming = (name: string, own: string, more = {}) => service(name, { 'metallb.io/address-pool': own, ...more })
   const { api, ipsOf, controller } = await rig(pool('lan', '192.0.2.10-192.0.2.14'), naming('gw', 'lan'))
   const poolOf = (name: string) => api.objects.get(`Service/default/${name}`)?.metadata.annotations[ALLOCATED_FROM_POOL]
   api.apply(replacing(pool('gateway', '192.0.2.10-192.0.2.11'), 'lan'))

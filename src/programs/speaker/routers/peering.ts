@@ -11,7 +11,6 @@ import type { PeerRoute } from '../../../bgp/rib-offers.ts'
 import { BgpSpeaker } from '../../../bgp/speaker.ts'
 import type { BfdReflex } from '../../../lib/bfd-reflex.ts'
 import { type Clock, sleep, within } from '../../../lib/clock.ts'
-import { formatIp } from '../../../lib/ip.ts'
 import { createLog, type Log } from '../../../lib/log.ts'
 import type { Links } from '../../../lib/net.ts'
 import type { PeerSockets } from '../../../lib/peer-sockets.ts'
@@ -30,10 +29,10 @@ import { Drain, type DrainState, type Leaving, leavingOf } from './leaving.ts'
 import { NearRouters } from './near-routers.ts'
 import { ownAddresses, routerIdOf } from './own-side.ts'
 import { PeerBfd } from './peer-bfd.ts'
+import { addressOf, isMoved, renamedPeers } from './peer-places.ts'
 import { peerSetup } from './peer-setups.ts'
 import { isEstablished, type PeerReadings, perBgpPeer } from './peers-readings.ts'
-import { renamedPeers } from './renamed-peers.ts'
-import type { Routing } from './routing.ts'
+import type { Routing, SessionNews } from './routing.ts'
 import { SessionLog } from './session-log.ts'
 
 export type PeeringOptions = Readonly<{
@@ -58,15 +57,6 @@ export type PeeringOptions = Readonly<{
   /** Whether no other speaker will start on this node. Called when this one stops. */
   isRemoved?: (() => Promise<boolean>) | undefined
 }>
-
-/**
- * `impossible`: no session is possible before the BGPPeer or this speaker is configured differently. Reported once.
- * `renamed`: another BGPPeer has taken over the sessions of this one.
- */
-export type SessionNews =
-  | PeerEvent
-  | Readonly<{ type: 'impossible'; peer: string; why: string }>
-  | Readonly<{ type: 'renamed'; peer: string }>
 
 /** Time limit for routers to take what is on its way to them, when this speaker stops. */
 const TELLING_MS = 2000
@@ -397,18 +387,4 @@ export class Peering implements Routing {
     this.#left = null
     this.#apply()
   }
-}
-
-/** Whether the peer is reached at, or from, another place. */
-function isMoved(before: Peer, after: Peer): boolean {
-  return before.name === after.name && placeOf(before) !== placeOf(after)
-}
-
-function placeOf({ address, interface: link, sourceAddress }: Peer): string {
-  return [address && formatIp(address), sourceAddress && formatIp(sourceAddress), link].join(' ')
-}
-
-/** The peer as MetalLB's metrics name it. */
-function addressOf({ address, interface: link, port }: Peer): string {
-  return `${address ? formatIp(address) : link}:${port}`
 }

@@ -1,6 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
+import type { PeerEvent } from '../../../bgp/peer-setup.ts'
 import type { Model } from '../../../model/model.ts'
 import type { PeerRoute } from '../../../plan/bgp.ts'
+
+/**
+ * `impossible`: no session is possible before the BGPPeer or this speaker is configured differently. Reported once.
+ * `renamed`: another BGPPeer has taken over the sessions of this one.
+ */
+export type SessionNews =
+  | PeerEvent
+  | Readonly<{ type: 'impossible'; peer: string; why: string }>
+  | Readonly<{ type: 'renamed'; peer: string }>
 
 /** The sessions with routers, as the Speaker sees them. */
 export interface Routing {

@@ -1,4 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
+/** Where BGPPeers lead, and how that changes from one configuration to the next. Pure. */
+import { formatIp } from '../../../lib/ip.ts'
 import type { Peer } from '../../../model/peer.ts'
 import { describePlace } from '../../../model/peer-conflicts.ts'
 
@@ -20,4 +22,18 @@ export function renamedPeers(
 function onlyIn(peers: readonly Peer[], others: readonly Peer[]): readonly Peer[] {
   const names = new Set(others.map(({ name }) => name))
   return peers.filter(({ name }) => !names.has(name))
+}
+
+/** Whether the peer is reached at, or from, another place. */
+export function isMoved(before: Peer, after: Peer): boolean {
+  return before.name === after.name && placeOf(before) !== placeOf(after)
+}
+
+function placeOf({ address, interface: link, sourceAddress }: Peer): string {
+  return [address && formatIp(address), sourceAddress && formatIp(sourceAddress), link].join(' ')
+}
+
+/** The peer as MetalLB's metrics name it. */
+export function addressOf({ address, interface: link, port }: Peer): string {
+  return `${address ? formatIp(address) : link}:${port}`
 }
