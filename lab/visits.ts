@@ -71,6 +71,13 @@ export class Visits {
     return this.#answers.filter(({ askedMs, body }) => askedMs > sinceMs && !body.includes(words)).length
   }
 
+  /** What servers said to what was asked after `sinceMs`: pages, and errors such as `HTTP 500`. */
+  replies(sinceMs: number): readonly string[] {
+    const errors = this.#losses.filter(({ reason }) => /^HTTP|ENOTFOUND/.test(reason))
+    const all = [...this.#answers, ...errors.map(({ askedMs, reason }) => ({ askedMs, body: reason }))]
+    return all.flatMap(({ askedMs, body }) => (askedMs > sinceMs ? body : []))
+  }
+
   /** Ends, and waits for what is still open. */
   async stop(): Promise<Outcome> {
     clearInterval(this.#timer)

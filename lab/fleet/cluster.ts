@@ -9,7 +9,7 @@ import { type ApiServer, startApiServer } from '../cluster/api-server.ts'
 import { apply, installation } from '../cluster/apply.ts'
 import { NAMESPACE, serviceAccount } from '../cluster/credentials.ts'
 import { createNode } from '../cluster/objects.ts'
-import { ClusterProgram } from '../cluster/program.ts'
+import { ClusterProgram, LAUNCHER } from '../cluster/program.ts'
 import { run, SEARCH_PATH } from '../command.ts'
 import { forwardingRules } from '../forwarding.ts'
 import type { Host } from '../host.ts'
@@ -129,6 +129,17 @@ export class FleetCluster {
     await this.#startFleetController(by)
   }
 
+  /** As the kernel does it to a process without memory. `restartFleetController` starts the next one. */
+  async killFleetController(): Promise<void> {
+    await this.#fleetController?.kill()
+  }
+
+  /** What `metallb fleet status` prints in the Pod of the fleet controller. */
+  async fleetStatus(): Promise<string> {
+    const command = [LAUNCHER, 'fleet', 'status', '--run-dir', this.#runDirectory(this.plan.host, 'fleet-controller')]
+    return await run(['sh', '-c', '"$@" || [ $? = 1 ]', 'sh', ...command]) // 1: something is in trouble
+  }
+
   /** From now on the application answers everything with 500, or as before. */
   toggleFailure(): void {
     for (const pod of this.#pods) pod.signal('SIGUSR2')
@@ -178,12 +189,16 @@ export class FleetCluster {
 
   /** Starts one of our programs on one of the machines. */
   #run(name: keyof typeof ACCOUNTS, host: string, args: readonly string[], by: readonly string[] = []): ClusterProgram {
-    const runDirectory = join(this.#directory, `run-${host}-${name}`)
+    const runDirectory = this.#runDirectory(host, name)
     const own = ['--kubeconfig', this.server.kubeconfigFor(ACCOUNTS[name]), '--run-dir', runDirectory]
     const within = [...(name === 'controller' ? PATIENTLY : []), ...inside(host), ...by]
     const program = new ClusterProgram([name, ...own, ...args], { within })
     this.#programs.push(program)
     return program
+  }
+
+  #runDirectory(host: string, name: keyof typeof ACCOUNTS): string {
+    return join(this.#directory, `run-${host}-${name}`)
   }
 
   #podOf({ name, podAddress }: NodePlan): Backend {

@@ -90,7 +90,7 @@ export function balancerObjects(plan: ClusterPlan): Manifest[] {
     {
       apiVersion: 'fleet.metallb.io/v1alpha1',
       kind: 'GlobalService',
-      metadata: { name, namespace: 'default' },
+      metadata: { name, namespace: 'default', annotations: { 'fleet.metallb.io/leads-to': `default/${SITE}` } },
       spec: { address },
     },
   ]

@@ -51,6 +51,11 @@ export async function cutLink(one: Machines, other: Machines): Promise<void> {
   await run(['nft', '-f', '-'], rules.join('\n'))
 }
 
+/** Nothing passes between this cluster and the other ones any more; routers and client reach all of them. */
+export async function cutOff({ clusters }: FleetScene, cluster: FleetCluster): Promise<void> {
+  await cutLink(cluster, { machines: clusters.flatMap((other) => (other === cluster ? [] : other.machines)) })
+}
+
 /** Ends all cuts. */
 export async function healLink(): Promise<void> {
   await run(['nft', 'delete', 'table', 'bridge', CUT])

@@ -2,12 +2,13 @@
 /** Steps of the story in which each cluster has an address of its own, and clients find them by a name or a balancer. */
 import type { Host } from '../host.ts'
 import type { Tell } from '../play.ts'
-import { notObserved, until } from '../wait.ts'
+import { notObserved } from '../wait.ts'
 import { BALANCER, balancerObjects, HOSTNAME, namedService, ownAddress, SITE, siteObjects, ZONE } from './objects.ts'
 import type { ClusterPlan } from './plans.ts'
 import { startResolver } from './resolver.ts'
 import type { FleetScene } from './scene.ts'
 import { applyToAll, from, PAGE_BY_BALANCER, PAGE_BY_NAME, trafficIs, visit } from './watching.ts'
+import { namesLeadTo } from './ways.ts'
 
 /** Shares of clusters a, b and c, in percent. */
 const WEIGHTS = [70, 20, 10]
@@ -26,7 +27,7 @@ export async function shareName(scene: FleetScene, tell: Tell): Promise<string> 
   const members = clusters.map(({ name }) => ({ name }))
   const objects = (plan: ClusterPlan) => [...siteObjects(plan), namedService(members, 'failover')]
   await applyToAll(clusters.slice(0, -1), objects)
-  await answeredEverywhere(scene)
+  await namesLeadTo(scene, clusters.slice(0, 1)) // clients ask any of the DNS servers
   tell(
     `the DNS server of each cluster answers for ${HOSTNAME}, also that of c, which does not have the GlobalService yet`,
   )
@@ -39,19 +40,6 @@ export async function shareName(scene: FleetScene, tell: Tell): Promise<string> 
   const [a] = clusters.map(({ plan }) => ownAddress(plan))
   tell(`client: its resolver answers ${await resolved(client)}, and GET ${PAGE_BY_NAME} is answered by cluster a`)
   return `${HOSTNAME} is ${a}`
-}
-
-/** Clients ask any of the DNS servers, so none of them may deny the name. */
-async function answeredEverywhere({ clusters, client }: FleetScene): Promise<void> {
-  const [first] = clusters.map(({ plan }) => ownAddress(plan))
-  for (const { name, plan } of clusters) {
-    let said = ''
-    const isSo = async () => {
-      said = await client.run(['dig', `@${plan.address}`, HOSTNAME, '+short'])
-      return said.trim() === first || undefined
-    }
-    await until(isSo, () => `the DNS server of cluster ${name} answers '${said.trim()}', and not ${first}`)
-  }
 }
 
 export async function shareBalancer(scene: FleetScene, tell: Tell): Promise<string> {

@@ -17,8 +17,12 @@ const EVERY_MS = 10
 /** For the ways that need seconds anyway. */
 const SELDOM_MS = 50
 
-export async function visit({ client }: FleetScene, url = PAGE): Promise<Visits> {
-  const visits = new Visits(client, url, url === PAGE ? EVERY_MS : SELDOM_MS)
+export async function visit(
+  { client }: FleetScene,
+  url = PAGE,
+  everyMs = url === PAGE ? EVERY_MS : SELDOM_MS,
+): Promise<Visits> {
+  const visits = new Visits(client, url, everyMs)
   await visits.start()
   return visits
 }

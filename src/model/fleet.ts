@@ -14,6 +14,8 @@ export const FLEET_RANK = `${PREFIX}rank`
 export const SHARED = `${PREFIX}shared`
 /** On a GlobalService, `true`: this cluster gives its traffic to others, as long as one of them can take it. */
 export const DRAIN = `${PREFIX}drain`
+/** On the GlobalService of a balancer: those to which it sends its clients, as `default/shop,default/wiki`. */
+export const LEADS_TO = `${PREFIX}leads-to`
 
 const WITHDRAWN = 'withdrawn'
 /** More clusters than anybody has, and fewer than an AS path holds. */

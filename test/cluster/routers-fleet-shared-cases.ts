@@ -16,6 +16,7 @@ import type { FleetCluster } from '../../lab/fleet/cluster.ts'
 import { ADDRESS, demoEndpoints, demoObjects, globalService } from '../../lab/fleet/objects.ts'
 import { ROUTERS } from '../../lab/fleet/plans.ts'
 import { cutLink, healLink } from '../../lab/fleet/scene.ts'
+import { routersUse } from '../../lab/fleet/ways.ts'
 import { until } from '../../lab/wait.ts'
 import { fieldAt, listAt, textAt } from '../../src/lib/unchecked.ts'
 import { inEach, members, PATIENCE_MS, scene } from './routers-fleet-open.ts'
@@ -66,19 +67,6 @@ async function says(why: string, observers: readonly FleetCluster[] = clusters):
       return seen.replaceAll(/ +/g, ' ').includes(` ${why} `) ? true : undefined
     }
     await until(probe, () => `cluster ${cluster.name} does not say "${why}":\n${seen}`, PATIENCE_MS)
-  }
-}
-
-/** Waits until both routers send packets for the address to the nodes of these clusters, and to no others. */
-async function routersUse(expected: readonly FleetCluster[]): Promise<void> {
-  const wanted = expected.flatMap(({ plan }) => plan.nodes.map(({ address }) => address)).toSorted()
-  for (const router of routers) {
-    let seen: readonly string[] = []
-    const probe = async () => {
-      seen = (await router.nextHops(ADDRESS)).toSorted()
-      return seen.join() === wanted.join() ? true : undefined
-    }
-    await until(probe, () => `${router.name} uses ${seen.join()}, not ${wanted.join()}`, PATIENCE_MS)
   }
 }
 
@@ -152,14 +140,14 @@ test('with the policy all, routers spread clients over all clusters, and leave o
   await setUp()
   await share({})
   await says('a, b and c serve')
-  await routersUse([a, b, c])
+  await routersUse(scene, [a, b, c])
   await visited([a, b, c], async () => await sleep(CALM_MS / 3))
   b.toggleFailure()
-  await routersUse([a, c])
+  await routersUse(scene, [a, c])
   await says('a and c serve; b fails the health check (the answer has status 500)')
   await visited([a, c], async () => {
     b.toggleFailure()
-    await routersUse([a, b, c])
+    await routersUse(scene, [a, b, c])
   })
 })
 
@@ -183,7 +171,7 @@ test('a clock that is an hour off, a missing Service and a missing pool are name
 test('two clusters with a witness: a cut link between them moves no traffic', async () => {
   await share({ clusters: [{ name: 'a' }, { name: 'b' }], policy: 'failover', failback: 'manual' })
   await says('a serves; b stands by', [a, b])
-  await routersUse([a])
+  await routersUse(scene, [a])
   await sees([a, b], (_, status) => fieldAt(status, 'rank') === 1) // with a failback, one cluster has to take it
   await sleep(CALM_MS)
   const answered = await visited([a], async () => {
@@ -201,7 +189,7 @@ test('a cluster that reaches neither the other one nor the witness is isolated, 
   await a.kubectl(['metallb', 'fleet', 'drain', 'a'])
   await a.kubectl(['metallb', 'fleet', 'undrain', 'a'])
   await says('b serves; a can serve again and waits for its failback', [a, b])
-  await routersUse([b])
+  await routersUse(scene, [b])
   const answered = await visited([b], async () => {
     await cutLink(a, b)
     await cutLink({ machines: [a.plan.host] }, { machines: [witness.name] })
@@ -235,7 +223,7 @@ function withoutFigures(text: string): string {
 test('`fleet failover-test` takes a cluster away, measures at the client, and restores it', async () => {
   await share({ clusters: [{ name: 'a' }, { name: 'b' }], policy: 'failover' })
   await says('a serves; b stands by', [a, b])
-  await routersUse([a])
+  await routersUse(scene, [a])
   const labels = { app: 'demo-app' }
   const template = { metadata: { labels }, spec: { containers: [{ name: 'demo-app', image: 'none' }] } }
   const spec = { replicas: 2, selector: { matchLabels: labels }, template }

@@ -16,6 +16,7 @@ import type { KubeObject } from '../../lib/object.ts'
 import type { Problem } from '../../lib/problem.ts'
 import { DRAIN, FLEET_ADDRESS, fleetRouteOf } from '../../model/fleet.ts'
 import type { ClusterStates } from './cluster-states.ts'
+import { DeadEnds } from './dead-ends.ts'
 import { hear } from './others/hear.ts'
 import type { OtherClusters } from './others/other-clusters.ts'
 import type { OwnCluster } from './own-cluster.ts'
@@ -69,6 +70,7 @@ export class Fleet {
   readonly #entries = new Map<string, Entry>()
   /** What is probed of each GlobalService, by cluster. */
   readonly #probed = new Map<string, ReadonlyMap<string, ProbedMember>>()
+  readonly #deadEnds = new DeadEnds()
   #dirty = new Set<string>()
   /** Pools may have changed, too. */
   #isWide = false
@@ -191,6 +193,7 @@ export class Fleet {
 
   #publish(key: string, outcome: FleetOutcome | null): void {
     for (const publisher of this.#options.publishers) publisher.take(key, outcome)
+    for (const balancer of this.#deadEnds.take(key, outcome)) this.change(balancer)
   }
 
   /** While the object has an error, its last valid version counts. */
@@ -248,6 +251,7 @@ export class Fleet {
             this.#see(memberKey(key, name), {
               isOwn: name === self,
               isProbed: probed.has(name),
+              why: name === self ? this.#deadEnds.whyNot(key, object) : '',
               report,
               before: entry.seen.get(name),
             }),
@@ -263,14 +267,19 @@ export class Fleet {
     return { scene, probed }
   }
 
+  /** `why`: it is down for this reason, whatever probes say. */
   #see(
     member: string,
-    { isProbed, ...sight }: Pick<Sight, 'isOwn' | 'report' | 'before'> & Readonly<{ isProbed: boolean }>,
+    {
+      isProbed,
+      why,
+      ...sight
+    }: Pick<Sight, 'isOwn' | 'report' | 'before'> & Readonly<{ isProbed: boolean; why: string }>,
   ): Seen {
     const { prober, clock } = this.#options
     const nowMs = clock.wallMs()
     const probed = isProbed ? (prober.sighting(member) ?? unseen(nowMs)) : undefined
-    return seenNow({ ...sight, probed, nowMs })
+    return seenNow({ ...sight, probed: why === '' ? probed : { ...unseen(nowMs), health: 'down', why }, nowMs })
   }
 
   /** Whether the last probe of this member succeeded, or its API server answers. */

@@ -103,10 +103,11 @@ metadata:
   namespace: {{ .Release.Namespace }}
   labels:
     {{- include "metallb.labels" . | nindent 4 }}
+  annotations:
+    fleet.metallb.io/leads-to: {{ regexReplaceAll ":[0-9]+" (values $balancer.ports | sortAlpha | join ",") "" | quote }}
   {{- $isDefined := .Capabilities.APIVersions.Has "fleet.metallb.io/v1alpha1/GlobalService" }}
   {{- if not (or $isDefined (empty (lookup "v1" "Namespace" "" "default"))) }}
-  # Helm refuses objects whose definition comes with the same release, unless they are hooks. The next upgrade adopts it.
-  annotations:
+    # Helm refuses objects whose definition comes with the same release, unless they are hooks. The next upgrade adopts it.
     helm.sh/hook: post-install,post-upgrade
     helm.sh/hook-delete-policy: hook-failed
     meta.helm.sh/release-name: {{ .Release.Name }}
