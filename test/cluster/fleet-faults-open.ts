@@ -8,7 +8,7 @@ import type { FleetCluster } from '../../lab/fleet/cluster.ts'
 import { globalService, namedService } from '../../lab/fleet/objects.ts'
 import { GLOBAL_SERVICES } from '../../lab/fleet/watching.ts'
 import { namesLeadTo, openWays, routersUse } from '../../lab/fleet/ways.ts'
-import { textAt } from '../../src/lib/unchecked.ts'
+import { listAt, textAt } from '../../src/lib/unchecked.ts'
 import { scene } from './routers-fleet-open.ts'
 
 const [first, second, third] = scene.clusters
@@ -43,13 +43,14 @@ export async function allLeadTo(cluster: FleetCluster, asked: readonly FleetClus
   await Promise.all([routersUse(scene, [cluster]), namesLeadTo(scene, [cluster], asked)])
 }
 
+const isUp = (object: unknown) => listAt(object, 'status', 'members').every((one) => textAt(one, 'health') === 'Up')
+
 /** Waits until each cluster has the other ones in sight, and a serves. */
 export async function allIsWell(): Promise<void> {
-  const isUp = (object: unknown) => JSON.stringify(object ?? {}).match(/"health":"Up"/g)?.length === 3
   for (const cluster of scene.clusters) {
     for (const name of ['demo-app', 'site']) {
-      await observed(cluster.server.client, { path: GLOBAL_SERVICES, name }, isUp, `${cluster.name} sees all up`)
       await says(cluster, 'a serves; b and c stand by', name)
+      await observed(cluster.server.client, { path: GLOBAL_SERVICES, name }, isUp, `${cluster.name} sees all up`)
     }
   }
   await allLeadTo(a)
