@@ -34,6 +34,23 @@ for (const [name, fields, expected] of ANSWERS) {
   test(`${expected ? 'ARP' : 'no ARP'} on ${name}`, () => assert.equal(answersArp(link(fields)), expected))
 }
 
+const MACS: [string, string, boolean][] = [
+  ['VRRP for IPv4, and CARP', '00:00:5e:00:01:33', false],
+  ['VRRP for IPv6', '00:00:5e:00:02:ff', false],
+  ['CARP that balances', '01:00:5e:00:01:01', false],
+  ['HSRP', '00:00:0c:07:ac:01', false],
+  ['HSRP version 2', '00:00:0c:9f:ff:ff', false],
+  ['HSRP for IPv6', '00:05:73:a0:0f:ff', false],
+  ['GLBP', '00:07:b4:03:ff:04', false],
+  ['a card, next to the range of VRRP', '00:00:5e:00:53:01', true],
+  ['a card, next to the range of HSRP version 2', '00:00:0c:9f:ef:ff', true],
+  ['a card, next to the range of HSRP for IPv6', '00:05:73:a0:10:00', true],
+]
+for (const [name, mac, isUsed] of MACS) {
+  test(`a link with a MAC address of ${name} is ${isUsed ? 'used' : 'not used'}`, () =>
+    assert.equal(localLinks([link({ mac })], []).has('eth0'), isUsed))
+}
+
 const SOLICITED: [string, Partial<Link>, boolean][] = [
   ['an Ethernet link that is up, with a link-local address', {}, true],
   ['a link without cable: answers when it comes back', { carrier: false }, true],

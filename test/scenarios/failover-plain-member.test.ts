@@ -2,7 +2,7 @@
 /** A member like MetalLB's speaker in the ring, which says nothing of itself and has no watch. In simulated time. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { SpeakerCluster } from '../sim/speaker-node-cluster.ts'
+import { addressOf, RING_PORT, SpeakerCluster } from '../sim/speaker-node-cluster.ts'
 import { PlainMember } from '../sim/speaker-node-plain.ts'
 
 /** Nodes 0 and 1 have speakers of ours, node 2 the other one. */
@@ -55,5 +55,71 @@ test('it leaves in peace: ours answer within 10 ms', async () => {
   plain.halt()
   await cluster.advance(2_000)
   assert.ok(record.end().nobodyMs <= 10, `${record.nobodyMs} ms`)
+  assert.ok(cluster.isOwnedOnce())
+})
+
+/** The other one runs on node 2, and answers for all addresses. Ours on node 0 has bound its sockets. */
+async function beforeStart() {
+  const cluster = new SpeakerCluster({ nodes: 3, services: 12 })
+  const plain = await PlainMember.join(cluster, 2)
+  const ours = await cluster.add(0)
+  const knowsOurs = () => plain.gossip.members().some(({ name }) => name === ours.name)
+  return { cluster, plain, ours, knowsOurs }
+}
+
+test('ours starts: it answers for its addresses, and no others, before the other one hears of it', async () => {
+  const { cluster, plain, ours } = await beforeStart()
+  let answered: string[] | undefined
+  plain.gossip.listen({ onChange: () => void (answered ??= cluster.ownedBy(ours)), hasProofOfLife: () => false })
+  const record = cluster.record(cluster.ips, 1)
+  await cluster.awaited(ours.speaker.start())
+  await cluster.advance(1_000)
+  const won = cluster.ips.filter((ip) => plain.winnerOf(ip) === ours.name)
+  assert.notDeepEqual(won, [])
+  assert.deepEqual(answered, won)
+  assert.equal(record.end().nobodyMs, 0)
+  assert.ok(record.severalMs <= 10, `${record.severalMs} ms`)
+})
+
+test('the other one asks ours, which still reads the objects: it does not count on ours yet', async () => {
+  const { cluster, plain, ours, knowsOurs } = await beforeStart()
+  const record = cluster.record(cluster.ips, 20)
+  await cluster.awaited(plain.gossip.join([{ address: addressOf(0), port: RING_PORT }]))
+  await cluster.advance(40_000)
+  assert.equal(knowsOurs(), false)
+  await cluster.awaited(ours.speaker.start())
+  await cluster.advance(1_000)
+  assert.equal(knowsOurs(), true)
+  assert.equal(record.end().nobodyMs, 0)
+  assert.ok(cluster.isOwnedOnce())
+})
+
+test('ours has no valid configuration: the other one keeps all addresses until it has', async () => {
+  const { cluster, ours, knowsOurs } = await beforeStart()
+  const metadata = { name: 'b', namespace: 'metallb-system', labels: {}, annotations: {} }
+  const pool = { apiVersion: 'metallb.io/v1beta1', kind: 'IPAddressPool', metadata }
+  cluster.api.put({ ...pool, spec: { addresses: ['none'] } })
+  const record = cluster.record(cluster.ips, 20)
+  await cluster.awaited(ours.speaker.start())
+  await cluster.advance(10_000)
+  assert.equal(knowsOurs(), false)
+  cluster.api.put({ ...pool, spec: { addresses: ['192.0.2.0/24'] } })
+  await cluster.advance(1_000)
+  assert.notDeepEqual(cluster.ownedBy(ours), [])
+  assert.equal(record.end().nobodyMs, 0)
+  assert.ok(cluster.isOwnedOnce())
+})
+
+test('ours crashes and starts again: nobody counts on it before it answers', async () => {
+  const [cluster] = await mixed(5)
+  cluster.crash(cluster.node(0))
+  await cluster.advance(1_000)
+  const record = cluster.record(cluster.ips, 1)
+  const ours = await cluster.add(0)
+  await cluster.advance(5_000)
+  await cluster.awaited(ours.speaker.start())
+  await cluster.advance(1_000)
+  assert.notDeepEqual(cluster.ownedBy(ours), [])
+  assert.equal(record.end().nobodyMs, 0)
   assert.ok(cluster.isOwnedOnce())
 })

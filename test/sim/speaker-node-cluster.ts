@@ -34,10 +34,13 @@ export type ClusterOptions = Readonly<{
  */
 export type NodeSettings = Readonly<{
   key?: Uint8Array | null
-  links?: readonly string[]
+  links?: readonly LinkSketch[]
   name?: string
   healthy?: readonly number[]
 }>
+
+/** The name of a link, or what differs from a working one that has the node's address. */
+export type LinkSketch = string | (Partial<Link> & Pick<Link, 'name'>)
 
 /** Anything that answers on the clients' network. */
 export type Station = Readonly<{ name: string; answers(ip: string): boolean }>
@@ -125,9 +128,16 @@ export class SpeakerCluster {
     this.api.put({ ...node, metadata: { ...metadata, annotations: isDrained ? { 'metallb.io/drain': '' } : {} } })
   }
 
+  /** Kubernetes has lost the node, and somebody has tainted it out-of-service. */
+  putOutOfService(number: number): void {
+    const node = nodeObject(number)
+    const status = { ...Object(node.status), conditions: [{ type: 'Ready', status: 'Unknown' }] }
+    this.api.put({ ...node, spec: { taints: [{ key: 'node.kubernetes.io/out-of-service' }] }, status })
+  }
+
   /** These links are there from now on, and no others. */
-  plug(node: SpeakerNode, names: readonly string[]): void {
-    node.links.replace(names.map((name, at) => linkOf(this.nodes.indexOf(node), name, at)))
+  plug(node: SpeakerNode, links: readonly LinkSketch[]): void {
+    node.links.replace(links.map((link, at) => linkOf(this.nodes.indexOf(node), link, at)))
   }
 
   node(number: number): SpeakerNode {
@@ -272,7 +282,7 @@ function addresses(nodes: readonly SpeakerNode[]): string[] {
   return nodes.map(({ address }) => address)
 }
 
-function linkOf(node: number, name: string, at: number): Link {
+function linkOf(node: number, sketch: LinkSketch, at: number): Link {
   const [high, low] = [node + 1, at + 1].map((number) => number.toString(16).padStart(2, '0'))
   const mac = `02:00:00:00:${high}:${low}`
   const flags = {
@@ -287,11 +297,11 @@ function linkOf(node: number, name: string, at: number): Link {
   }
   return {
     index: at + 2,
-    name,
     mac,
     ...flags,
     linkLocal: null,
     addresses: [{ address: addressOf(node), prefixBits: 24 }],
+    ...(typeof sketch === 'string' ? { name: sketch } : sketch),
   }
 }
 

@@ -95,7 +95,7 @@ export class SpeakerNode {
   answers(ip: string): boolean {
     if (this.#state !== 'running') return false
     this.#reflex.sent.length = 0
-    for (const { index } of this.links.list()) this.#reflex.receive(index, requestFor(ip))
+    for (const { index, carrier } of this.links.list()) if (carrier) this.#reflex.receive(index, requestFor(ip))
     return this.#reflex.sent.length > 0
   }
 
