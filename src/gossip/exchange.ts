@@ -25,6 +25,8 @@ export type ExchangeOptions = StreamRoomOptions &
     clock: Clock
     envelope: Envelope
     timeoutMs: number
+    /** No ping is answered while this holds. */
+    isHidden?: () => boolean
     /** The states of all members that we know. */
     states: () => readonly RemoteState[]
     onStates: (states: readonly RemoteState[]) => void
@@ -85,7 +87,7 @@ export class Exchange {
 
   /** Answers a message. Returns what to do when the connection is over. */
   #answer(stream: ByteStream, message: GossipMessage): (() => void) | undefined {
-    if (message.type === 'ping' && this.#isForUs(message)) {
+    if (message.type === 'ping' && this.#isForUs(message) && !this.#options.isHidden?.()) {
       this.#reply(stream, { type: 'ack', sequence: message.sequence, payload: new Uint8Array(0) })
     }
     if (message.type !== 'pushPull' || this.#answers >= MOST_ANSWERS) return undefined

@@ -25,6 +25,11 @@ export type GossipOptions = Readonly<{
   clock: Clock
   random: () => number
   log: Log
+  /**
+   * Until `appear`, this member only learns who is there: it leaves itself out of push/pulls, answers no ping, and sends
+   * no packet.
+   */
+  isHidden?: boolean
   /** Members that count as alive from the start, without telling others. */
   known?: readonly Omit<Member, 'state' | 'sinceMs'>[]
   /** Possible addresses of members: strangers cannot take their places. Their number limits the message size. */
@@ -57,6 +62,10 @@ export type Gossip = Readonly<{
   /** The bound address. */
   local: SocketAddress
   listen(listener: GossipListener): void
+  /** Whether no other member can hear of this one yet. */
+  isHidden: boolean
+  /** Ends that, and tells the known members at once. */
+  appear(): void
   /** Exchanges all known states with these members at the same time. Returns how many answered. Never rejects. */
   join(peers: readonly SocketAddress[]): Promise<number>
   /** Whether a member with our own name and key answers there within `timeoutMs`. */

@@ -31,6 +31,7 @@ export class Participant {
   readonly exchange: Exchange
   readonly drops = zeroCounts(GOSSIP_DROPS)
   received = 0
+  isHidden: boolean
   listener: GossipListener | null = null
   readonly #options: GossipOptions
   readonly #envelope: Envelope
@@ -44,6 +45,8 @@ export class Participant {
   constructor(options: GossipOptions, self: Member, datagrams: Datagrams) {
     const { config, random, clock, network, key, label, hosts = () => NOBODY } = options
     this.#options = options
+    this.isHidden = options.isHidden ?? false
+    const isHidden = (): boolean => this.isHidden
     this.#envelope = {
       key,
       label,
@@ -55,7 +58,7 @@ export class Participant {
     const hasProofOfLife = (name: string): boolean => this.listener?.hasProofOfLife(name) ?? false
     this.membership = new SwimMembership(this.members, { ...config, random, hasProofOfLife })
     this.awareness = new Awareness(config.awarenessMaxMultiplier)
-    this.sender = new Sender({ datagrams, envelope: this.#envelope, members: this.members, random, config })
+    this.sender = new Sender({ datagrams, envelope: this.#envelope, members: this.members, random, config, isHidden })
     this.exchange = new Exchange({
       self,
       network,
@@ -64,7 +67,8 @@ export class Participant {
       timeoutMs: config.tcpTimeoutMs,
       longestBytes: () => longestStream(Math.max(this.members.size, hosts().size)),
       hosts,
-      states: () => this.members.all().map(stateOf),
+      isHidden,
+      states: () => this.members.all().flatMap((member) => (member === self && isHidden() ? [] : stateOf(member))),
       onStates: (states) => this.carryOut(this.membership.merge(states, clock.monotonicMs())),
       onDrop: (why) => this.drops[why]++,
       onCrowd: (from) =>
@@ -84,9 +88,16 @@ export class Participant {
     const nowMs = clock.monotonicMs()
     // At a random moment of its period each, so that members that start together do not stay in step.
     const first = (periodMs: number): number => nowMs + random() * periodMs
-    this.#probing.begin()
+    if (!this.isHidden) this.#probing.begin()
     if (config.gossipIntervalMs > 0) this.#timers.arm('gossip', first(config.gossipIntervalMs), this.#gossip)
     if (config.pushPullIntervalMs > 0) this.#timers.arm('pushPull', first(config.pushPullIntervalMs), this.#armPushPull)
+  }
+
+  appear(): void {
+    if (!this.isHidden) return
+    this.isHidden = false
+    this.#probing.begin()
+    this.carryOut(this.membership.setMeta(this.members.self.meta))
   }
 
   close(): void {
@@ -96,6 +107,7 @@ export class Participant {
 
   receive(bytes: Uint8Array, from: SocketAddress): void {
     this.received++
+    if (this.isHidden) return
     const opened = openPacket(bytes, this.#envelope, (why) => this.drops[why]++)
     if ('malformed' in opened) this.drops[opened.malformed]++
     else for (const message of opened) this.#handle(message, from)

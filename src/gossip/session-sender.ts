@@ -26,6 +26,8 @@ export type SenderOptions = Readonly<{
   members: Members
   random: Random
   config: GossipConfig
+  /** Nothing is sent to members while this holds. */
+  isHidden?: () => boolean
 }>
 
 export class Sender {
@@ -119,6 +121,7 @@ export class Sender {
   }
 
   #packet(to: Member, messages: readonly Uint8Array[]): void {
+    if (this.#options.isHidden?.()) return
     this.sent++
     const crc = protocolMax(to) >= CRC_PROTOCOL
     this.#options.datagrams.send(socketOf(to), sealPacket(messages, this.#options.envelope, { crc }))

@@ -48,6 +48,14 @@ class Session implements Gossip {
     this.#participant.listener = listener
   }
 
+  get isHidden(): boolean {
+    return this.#participant.isHidden
+  }
+
+  appear(): void {
+    this.#participant.appear()
+  }
+
   async join(peers: readonly SocketAddress[]): Promise<number> {
     const own = socketOf(this.#participant.members.self)
     const waiting = peers.filter(({ address, port }) => address !== own.address || port !== own.port)
@@ -74,6 +82,7 @@ class Session implements Gossip {
   }
 
   replace({ incarnation }: Namesake): void {
+    this.appear()
     this.#participant.carryOut(this.#participant.membership.replace(incarnation))
   }
 

@@ -59,6 +59,7 @@ export class Responder {
   readonly #sinceMs = new Map<string, number>()
   readonly #announcer: Announcer
   #hasClaimed = false
+  #isSuspended = false
   #retrying: Timer | undefined
   #repeating: Timer | undefined
   /** The counters at the time of `close`: they may still be read while the process ends. */
@@ -77,7 +78,8 @@ export class Responder {
     reflex.listen({
       onSuspended: (pausedMs) => {
         // At the start there may be no listener yet that could confirm. Without a claim, no address can have been lost.
-        if (!this.#hasClaimed) reflex.confirm()
+        if (this.#hasClaimed) this.#isSuspended = true
+        else reflex.confirm()
         this.#tellSuspended(pausedMs)
       },
       onConflict: ({ ip, mac, index }) => this.#tellConflict({ ip, mac, link: this.#nameOf(index) }),
@@ -89,6 +91,11 @@ export class Responder {
   /** The process was stopped, and is silent: the listener finds out what this node still owns, then calls `confirm`. */
   onSuspended(listener: (pausedMs: number) => void): void {
     this.#tellSuspended = listener
+  }
+
+  /** Whether it is silent until `confirm`. */
+  get isSuspended(): boolean {
+    return this.#isSuspended
   }
 
   /** Another station claims an address of ours. Called at most some ten times a second, however often it does so. */
@@ -115,6 +122,7 @@ export class Responder {
   confirm(): void {
     this.#flush() // first the table: a stale address must not be answered even once
     this.#options.reflex.confirm()
+    this.#isSuspended = false
     this.#announceAll()
   }
 

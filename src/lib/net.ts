@@ -3,6 +3,8 @@
  * The network interfaces of the kernel. `os/` implements this on Linux, `test/sim/` in memory, and `test/contract/`
  * tests both with the same suite.
  */
+import { WIDTH } from './ip.ts'
+import { type Cidr, formatCidr, parseCidr } from './prefix.ts'
 
 /** A network interface. */
 export type Link = Readonly<{
@@ -33,6 +35,34 @@ export type Link = Readonly<{
 
 /** An address in canonical text, and the length of its prefix on the link; the full length: it stands alone. */
 export type LinkAddress = Readonly<{ address: string; prefixBits: number }>
+
+/** The first digits of the MAC addresses that move between the machines of a redundant group. */
+const VIRTUAL_MACS = [
+  '00:00:5e:00:01:', // VRRP for IPv4 (RFC 9568 §7.3), and CARP
+  '00:00:5e:00:02:', // VRRP for IPv6
+  '01:00:5e:00:01:', // CARP with `balancing ip`
+  '00:00:0c:07:ac:', // HSRP (RFC 2281 §6.1)
+  '00:00:0c:9f:f', // HSRP version 2
+  '00:05:73:a0:0', // HSRP for IPv6
+  '00:07:b4:0', // GLBP
+]
+
+/**
+ * Whether the MAC address of the link may belong to another machine at this moment, as that of keepalived's `use_vmac`
+ * does. One frame from such a link makes switches send the traffic of that machine here.
+ */
+export function hasVirtualMac({ mac }: Pick<Link, 'mac'>): boolean {
+  return mac !== null && VIRTUAL_MACS.some((start) => mac.startsWith(start))
+}
+
+/** The networks of these links, each once. An address that stands alone has none. */
+export function networksOf(links: readonly Link[]): readonly Cidr[] {
+  const all = links.flatMap(({ addresses }) =>
+    addresses.flatMap((one) => parseCidr(`${one.address}/${one.prefixBits}`) ?? []),
+  )
+  const networks = all.filter(({ family, prefixBits }) => prefixBits < WIDTH[family])
+  return [...new Map(networks.map((network) => [formatCidr(network), network])).values()]
+}
 
 /** The links of this network namespace. */
 export interface Links {

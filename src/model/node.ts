@@ -13,6 +13,8 @@ export type Node = Readonly<{
   networkUnavailable: boolean
   /** Condition Ready is Unknown: Kubernetes has not heard from the node for a while. */
   isLost: boolean
+  /** The node is not ready, and has the taint node.kubernetes.io/out-of-service: somebody knows that it is off. */
+  outOfService: boolean
   /** Carries the label node.kubernetes.io/exclude-from-external-load-balancers, whatever its value. */
   excluded: boolean
   /** The node is about to go, so traffic has to be moved away first. A plain cordon does not mean that. */
@@ -37,6 +39,8 @@ const DELETION_TAINTS: ReadonlySet<string> = new Set([
 ])
 /** The cloud provider reports that the machine is off, or shutting down. */
 const SHUTDOWN_TAINT = 'node.cloudprovider.kubernetes.io/shutdown'
+/** Kubernetes acts on this taint only while the node is not ready. It may still be there when the node is back. */
+export const OUT_OF_SERVICE_TAINT = 'node.kubernetes.io/out-of-service'
 /** A kubelet reports this during its graceful shutdown: in the message, or by its manual in the reason. */
 const SHUTDOWN_WORDS = 'node is shutting down'
 
@@ -52,14 +56,17 @@ export function parseNode(object: KubeObject): Node {
     status.sections('conditions').some((one) => one.string('type') === type && one.string('status') === word)
   const spec = new Section(object['spec'], 'spec', new ObjectProblems(refOf(object)))
   const drain = Object.hasOwn(annotations, DRAIN_ANNOTATION) ? annotations[DRAIN_ANNOTATION] : undefined
+  const taints = spec.sections('taints').map((taint) => taint.string('key') ?? '')
+  const isLost = says('Ready', 'Unknown')
   return {
     name,
     labels,
     addresses,
     networkUnavailable: says('NetworkUnavailable', 'True'),
-    isLost: says('Ready', 'Unknown'),
+    isLost,
+    outOfService: (isLost || says('Ready', 'False')) && taints.includes(OUT_OF_SERVICE_TAINT),
     excluded: Object.hasOwn(labels, EXCLUDE_LABEL),
-    leaving: leavingOf(object, { spec, status }),
+    leaving: leavingOf(object, { taints, status }),
     drain: drain === undefined || drain === 'false' ? null : drain,
     cordoned: spec.boolean('unschedulable') ?? false,
   }
@@ -78,9 +85,8 @@ export function drainedNodes(nodes: ReadonlyMap<string, Node>, { onCordon = fals
 
 function leavingOf(
   object: KubeObject,
-  { spec, status }: Readonly<Record<'spec' | 'status', Section>>,
+  { taints, status }: Readonly<{ taints: readonly string[]; status: Section }>,
 ): Node['leaving'] {
-  const taints = spec.sections('taints').map((taint) => taint.string('key') ?? '')
   if (object.metadata.deletionTimestamp !== undefined || taints.some((key) => DELETION_TAINTS.has(key)))
     return 'deleted'
   const saysSo = status.sections('conditions').some((condition) => {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { Range } from '../lib/prefix.ts'
+import { type Cidr, overlap, type Range, rangeOf } from '../lib/prefix.ts'
 import type { Labels, Selector } from './selector.ts'
 
 /** One entry of spec.addresses, and its range. With `entry`: a part of that entry; a newer pool has the other parts. */
@@ -30,3 +30,9 @@ export type Pool = Readonly<{
   /** Not null: the pool is pinned, and not assigned to other Services automatically. */
   allocation: Allocation | null
 }>
+
+/** Whether some addresses of the pool are in the network. */
+export function isInNetwork({ blocks }: Pool, network: Cidr): boolean {
+  const whole = rangeOf(network)
+  return blocks.some(({ range }) => overlap(range, whole))
+}

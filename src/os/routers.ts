@@ -2,7 +2,7 @@
 /** Router discovery on the links of this machine, with a raw socket for each watched link that works. */
 import type { Clock, Timer } from '../lib/clock.ts'
 import { Fault } from '../lib/fault.ts'
-import type { Link, Links } from '../lib/net.ts'
+import { hasVirtualMac, type Link, type Links } from '../lib/net.ts'
 import type { Routers } from '../lib/routers.ts'
 import { RouterPort } from './router-port.ts'
 
@@ -109,6 +109,6 @@ class LinuxRouters implements Routers {
 }
 
 /** Messages need a link-local source address (RFC 4861 §4.2), and are sent to groups. */
-function isUsable({ up, carrier, multicast, linkLocal }: Link): boolean {
-  return up && carrier && multicast && linkLocal !== null
+function isUsable({ up, carrier, multicast, linkLocal, mac }: Link): boolean {
+  return up && carrier && multicast && linkLocal !== null && !hasVirtualMac({ mac })
 }

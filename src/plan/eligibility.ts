@@ -4,6 +4,7 @@ import { formatIp, type Ip, parseIp } from '../lib/ip.ts'
 import type { L2Advertisement } from '../model/advertisement.ts'
 import type { Endpoint } from '../model/endpoint.ts'
 import type { Model } from '../model/model.ts'
+import { OUT_OF_SERVICE_TAINT } from '../model/node.ts'
 import type { Pool } from '../model/pool.ts'
 import type { AnnouncedService } from '../model/service.ts'
 import { list, quote } from '../model/wording.ts'
@@ -53,15 +54,20 @@ export type Qualification = Readonly<{
   serving: ReadonlySet<string> | null
   /** The health check of this Service, which each node runs on itself; null: there is none. */
   gate: Gate | null
+  /** Whether a node has an address in the network of the Service's address; null: that does not count. */
+  isInNetwork: ((node: string) => boolean) | null
 }>
 
 /** The qualification of a Service. The location of endpoints counts only for externalTrafficPolicy Local. */
 export function qualify(
   service: AnnouncedService,
   endpoints: readonly Endpoint[],
-  from: Pick<Qualification, 'world' | 'ads'>,
+  { world, ads, holding }: Pick<Qualification, 'world' | 'ads'> & Readonly<{ holding: HeldAddresses }>,
 ): Qualification {
   const gate = gateOf(service)
+  // As in the election, only the first address counts: Services that share it must get the same node.
+  const first = holding.ips.get(holding.ip)
+  const from = { world, ads, isInNetwork: (first && !world.hasOlderSpeaker && world.networks?.around(first)) || null }
   if (service.externalTrafficPolicy === 'Cluster') return { ...from, serving: null, gate }
   const serving = new Set<string>()
   for (const { canServe, nodeName } of endpoints) if (canServe && nodeName !== null) serving.add(nodeName)
@@ -69,16 +75,22 @@ export function qualify(
 }
 
 /**
- * The nodes that may answer, in any order. A health check never excludes all of them: if no node that may answer passes
- * it, it is ignored.
+ * The nodes that may answer, in any order. Neither the network of the address nor a health check excludes all of them:
+ * a condition that no remaining node meets is ignored.
  */
 export function candidatesOf(qualification: Qualification): string[] {
-  const { gate, world } = qualification
+  const { gate, world, isInNetwork } = qualification
   const ungated = { ...qualification, gate: null }
   const able: string[] = []
   for (const node of world.speakers) if (obstacleOn(node, ungated) === null) able.push(node)
-  const healthy = gate ? able.filter((node) => !failsGate(node, gate, world)) : able
-  return healthy.length > 0 ? healthy : able
+  const near = isInNetwork ? preferring(able, isInNetwork) : able
+  return gate ? preferring(near, (node) => !failsGate(node, gate, world)) : near
+}
+
+/** The nodes that meet the condition; all of them if none does. */
+function preferring(nodes: string[], isMet: (node: string) => boolean): string[] {
+  const better = nodes.filter((node) => isMet(node))
+  return better.length > 0 ? better : nodes
 }
 
 /** What keeps `node` from answering, as the second half of a sentence about it; null: nothing. */
@@ -87,11 +99,14 @@ export function obstacleOn(node: string, { world, ads, serving, gate }: Qualific
   if (!world.speakers.has(node)) return 'has no live speaker'
   if (world.mute?.has(node)) return 'has a speaker without CAP_NET_RAW'
   if (state?.networkUnavailable) return 'has the condition NetworkUnavailable'
+  if (state?.outOfService && !world.hasOlderSpeaker) return `is not ready and has the taint ${OUT_OF_SERVICE_TAINT}`
   if (state?.excluded && !world.ignoreExcludeLabel) {
     return 'carries the label node.kubernetes.io/exclude-from-external-load-balancers'
   }
   if (!ads.some(({ nodes }) => nodes.has(node))) return 'is selected by no L2Advertisement in force'
   if (!ads.some((ad) => ad.nodes.has(node) && hasInterface(node, ad, world))) {
+    const unplugged = unpluggedOn(node, { world, ads })
+    if (unplugged.length > 0) return `has no carrier on ${list(unplugged)}`
     return 'has none of the interfaces that the L2Advertisement names'
   }
   if (serving && !serving.has(node)) return 'has no ready endpoint, which externalTrafficPolicy Local asks for'
@@ -108,8 +123,19 @@ function wordsOf({ port, path }: Gate): string {
   return `on port ${port}${path === '/' ? '' : ` (${path})`}`
 }
 
-/** A node counts as having an interface of the advertisement unless it is known to have none of them. */
+/** A node counts as having an interface of the advertisement unless it is known to have none with a carrier. */
 function hasInterface(node: string, { interfaces }: L2Advertisement, world: World): boolean {
+  if (interfaces.length === 0) return true
   const known = world.interfaces.get(node)
-  return interfaces.length === 0 || known === undefined || interfaces.some((name) => known.has(name))
+  return interfaces.some((name) => (known === undefined || known.has(name)) && !isUnplugged(node, name, world))
+}
+
+/** The interfaces that the advertisements name for `node`, and that have no carrier there. */
+export function unpluggedOn(node: string, { world, ads }: Pick<Qualification, 'world' | 'ads'>): readonly string[] {
+  const named = new Set(ads.flatMap(({ nodes, interfaces }) => (nodes.has(node) ? interfaces : [])))
+  return [...named].filter((name) => isUnplugged(node, name, world))
+}
+
+function isUnplugged(node: string, name: string, { unplugged, hasOlderSpeaker }: World): boolean {
+  return !hasOlderSpeaker && unplugged?.get(node)?.has(name) === true
 }

@@ -17,6 +17,7 @@ import {
   qualify,
   type Silenced,
   silenced,
+  unpluggedOn,
 } from './eligibility.ts'
 import { type Silence, type SilenceReason, silence } from './silence.ts'
 import type { Site, World } from './world.ts'
@@ -31,7 +32,8 @@ export function planL2(service: AnnouncedService, endpoints: readonly Endpoint[]
   const mine = contest.ads.filter(({ nodes }) => nodes.has(node))
   if (mine.length === 0) return silence('noMatchingAdvertisement', nobodySelects(node, service, contest))
   const owner = winnerOf(ballotOf(contest))
-  if (owner === null && heirOf(contest) === node) return silence('announceFailed', withoutInterface(mine, contest.ip))
+  if (owner === null && heirOf(contest) === node)
+    return silence('announceFailed', withoutInterface(node, { ...contest, ads: mine }))
   if (owner !== node) {
     const why = silence('notOwner', somebodyElse(owner, node, contest))
     return owner === null ? why : { ...why, owner }
@@ -96,7 +98,13 @@ function openContest(service: AnnouncedService, endpoints: readonly Endpoint[], 
   if (selective && hasAnnotation(service, 'allow-shared-ip')) {
     return silenced('sharedIPWithServiceSelector', sharingForbidden(service, selective))
   }
-  return { ok: true, ips: [...ips.keys()], ip, pool: pool.name, ...qualify(service, endpoints, { world, ads }) }
+  return {
+    ok: true,
+    ips: [...ips.keys()],
+    ip,
+    pool: pool.name,
+    ...qualify(service, endpoints, { world, ads, holding }),
+  }
 }
 
 function ballotOf(contest: Contest): Ballot {
@@ -109,7 +117,7 @@ function ballotOf(contest: Contest): Ballot {
  * is the one that reports that no node has them.
  */
 function heirOf(contest: Contest): string | null {
-  return winnerOf(ballotOf({ ...contest, world: { ...contest.world, interfaces: new Map() } }))
+  return winnerOf(ballotOf({ ...contest, world: { ...contest.world, interfaces: new Map(), unplugged: new Map() } }))
 }
 
 /** One advertisement without `interfaces` allows all of them. */
@@ -133,11 +141,13 @@ function nobodySelects(node: string, { key }: AnnouncedService, { ads, pool, wor
   return `no serviceSelectors of ${list(known.map(({ name }) => name))} (L2Advertisements of pool ${pool}) select ${key}`
 }
 
-function withoutInterface(ads: readonly L2Advertisement[], ip: string): string {
+function withoutInterface(node: string, contest: Contest): string {
+  const { ads, ip } = contest
   const interfaces = interfacesOf(ads)
   const named = interfaces === 'all' ? [] : interfaces
   const names = list(ads.map(({ name }) => name))
-  return `no node that could answer for ${ip} has interface ${list(named)}, which L2Advertisement ${names} asks for`
+  const what = unpluggedOn(node, contest).length > 0 ? 'a carrier on interface' : 'interface'
+  return `no node that could answer for ${ip} has ${what} ${list(named)}, which L2Advertisement ${names} asks for`
 }
 
 function somebodyElse(owner: string | null, node: string, contest: Contest): string {
@@ -146,6 +156,12 @@ function somebodyElse(owner: string | null, node: string, contest: Contest): str
     const obstacles = [...nodes].toSorted().map((name) => `${name} ${obstacleOn(name, contest)}`)
     return `no node can answer for ${contest.ip}: ${list(obstacles)}`
   }
-  const obstacle = obstacleOn(node, contest) ?? (contest.world.drained?.has(node) ? 'is drained' : null)
+  const obstacle = obstacleOn(node, contest) ?? drawbackOf(node, owner, contest)
   return `node ${owner} answers for ${contest.ip}${obstacle === null ? '' : `; ${node} ${obstacle}`}`
+}
+
+/** Why `node`, which could answer, is a later choice than `owner`; null: only by the order of the election. */
+function drawbackOf(node: string, owner: string, { world, isInNetwork }: Contest): string | null {
+  if (isInNetwork?.(owner) && !isInNetwork(node)) return 'has no address in that network on an interface with a carrier'
+  return world.drained?.has(node) ? 'is drained' : null
 }

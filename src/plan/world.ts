@@ -2,6 +2,7 @@
 
 import type { Model } from '../model/model.ts'
 import type { GateKey } from './gate.ts'
+import type { NodeNetworks } from './networks.ts'
 
 /** Everything except the Service itself that decides which node announces it. */
 export type World = Readonly<{
@@ -10,6 +11,15 @@ export type World = Readonly<{
   speakers: ReadonlySet<string>
   /** The interfaces of each node. An absent node has every interface that an advertisement may name. */
   interfaces: ReadonlyMap<string, Pick<ReadonlySet<string>, 'has'>>
+  /** The interfaces of each node that have no carrier; absent: none. */
+  unplugged?: ReadonlyMap<string, ReadonlySet<string>>
+  /** The networks in which the nodes have an address; absent: not known. */
+  networks?: NodeNetworks
+  /**
+   * A speaker of the ring does not know that carriers, networks and the taint out-of-service count on Layer 2. All
+   * speakers must elect the same node, so these count for none.
+   */
+  hasOlderSpeaker?: boolean
   /** Nodes whose speaker is alive but cannot answer on Layer 2; absent: none. */
   mute?: ReadonlySet<string>
   /**

@@ -25,6 +25,8 @@ const META = encodeMetadata({
   start: '',
   gates: new Map(),
   lacking: new Set(),
+  unplugged: new Set(),
+  networks: [],
   mute: false,
   drained: false,
   unheard: false,

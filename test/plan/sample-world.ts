@@ -57,6 +57,7 @@ export function node(name: string, fields: Partial<Node> = {}): Node {
     addresses: [],
     networkUnavailable: false,
     isLost: false,
+    outOfService: false,
     excluded: false,
     leaving: null,
     drain: null,

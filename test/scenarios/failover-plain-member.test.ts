@@ -97,13 +97,14 @@ test('the other one asks ours, which still reads the objects: it does not count 
 test('ours has no valid configuration: the other one keeps all addresses until it has', async () => {
   const { cluster, ours, knowsOurs } = await beforeStart()
   const metadata = { name: 'b', namespace: 'metallb-system', labels: {}, annotations: {} }
-  const pool = { apiVersion: 'metallb.io/v1beta1', kind: 'IPAddressPool', metadata }
-  cluster.api.put({ ...pool, spec: { addresses: ['none'] } })
+  const ad = { apiVersion: 'metallb.io/v1beta1', kind: 'L2Advertisement', metadata }
+  const nodeSelectors = [{ matchExpressions: [{ key: 'zone', operator: 'Near' }] }]
+  cluster.api.put({ ...ad, spec: { nodeSelectors } })
   const record = cluster.record(cluster.ips, 20)
   await cluster.awaited(ours.speaker.start())
   await cluster.advance(10_000)
   assert.equal(knowsOurs(), false)
-  cluster.api.put({ ...pool, spec: { addresses: ['192.0.2.0/24'] } })
+  cluster.api.put({ ...ad, spec: {} })
   await cluster.advance(1_000)
   assert.notDeepEqual(cluster.ownedBy(ours), [])
   assert.equal(record.end().nobodyMs, 0)

@@ -12,6 +12,7 @@ export const NODE_CODES = {
   mtuDiffers: 'warning',
   bgpPortTaken: 'warning',
   interfaceMissing: 'warning',
+  noCarrier: 'warning',
   poolOutsideNetworks: 'warning',
   poolInsideNetwork: 'warning',
 } as const satisfies Record<string, Finding['severity']>

@@ -166,7 +166,17 @@ test('one that was valid before this process stands in, and others count on this
 })
 
 const NOTHING: Metadata['gates'] = new Map()
-const UNNAMED = { version: '', watchPort: 0, start: '', gates: NOTHING, lacking: new Set<string>(), macs: [], mtu: 0 }
+const UNNAMED = {
+  version: '',
+  watchPort: 0,
+  start: '',
+  gates: NOTHING,
+  lacking: new Set<string>(),
+  unplugged: new Set<string>(),
+  networks: [],
+  macs: [],
+  mtu: 0,
+}
 const BARE: Metadata = { ...UNNAMED, announces: true, mute: false, drained: false, unheard: false }
 const lacking = (name: string, ...names: string[]) => ({ name, metadata: { ...BARE, lacking: new Set(names) } })
 const starting = (name: string) => ({ name, metadata: { ...BARE, announces: false } })

@@ -30,6 +30,7 @@ import { DrainReport } from './drain-report.ts'
 import { type ConflictReadings, NO_CONFLICTS } from './layer2/conflicts.ts'
 import type { Planned, SpeakerObserver } from './planned.ts'
 import type { Membership } from './ring/membership.ts'
+import { type RingView, weakenedSince } from './ring/ring-view.ts'
 import type { Routing } from './routers/routing.ts'
 import { ask, leadersIn, type SpeakerView } from './speaker-view.ts'
 
@@ -80,8 +81,8 @@ export class Speaker {
   #inbox: ObjectEvent[] = []
   #membersStale = false
   #worldStale = false
-  /** Fingerprint of the membership's view in `#world`. */
-  #membersSeen: string | undefined
+  /** The membership's view in `#world`. */
+  #members: RingView | null = null
   #confirmWanted = false
   #pauses = 0
   /** Reads all objects again after the last long pause. */
@@ -257,10 +258,14 @@ export class Speaker {
     if (news !== null) this.#observer?.drained(news)
   }
 
-  /** Waits for a valid configuration of each protocol: speakers that had one before the error go on with it. */
+  /**
+   * Waits for a valid configuration of each protocol: speakers that had one before the error go on with it. Layer 2 also
+   * waits for the end of the silence after a pause.
+   */
   #announces(): void {
-    const { membership, routing, node } = this.#options
-    const due = PROTOCOLS.filter((one) => !this.#begun.has(one) && this.#configuration.obstacle(node, [one]) === null)
+    const { membership, routing, responder, node } = this.#options
+    const open = PROTOCOLS.filter((one) => !this.#begun.has(one) && !(one === 'layer2' && responder.isSuspended))
+    const due = open.filter((one) => this.#configuration.obstacle(node, [one]) === null)
     for (const protocol of due) this.#begun.add(protocol)
     if (due.includes('bgp')) routing?.planned()
     if (due.includes('layer2')) queueMicrotask(() => membership?.announces()) // the responder answers by then
@@ -290,16 +295,16 @@ export class Speaker {
 
   /** Runs when the members, their metadata, or the draining of this node have changed. */
   #refreshWorld(): void {
-    const [before, seen] = [this.#world?.speakers, this.#worldStale ? null : this.#membersSeen]
+    const [before, wasStale] = [this.#members, this.#worldStale]
     this.#membersStale = false
     this.#worldStale = false
     const { model } = this.#configuration
     if (!model) return
     this.#world = this.#worldOf(model)
     for (const key of this.#options.membership?.takeRechecked() ?? []) this.#dirty.add(key)
-    if (this.#membersSeen === seen) return
-    // First the Services for which nobody answers now.
-    const gone = before?.difference(this.#world?.speakers ?? new Set())
+    if (!wasStale && this.#members?.fingerprint === before?.fingerprint) return
+    // First the Services for which nobody may answer now.
+    const gone = before && this.#members && weakenedSince(before, this.#members)
     for (const key of gone?.size ? this.#decisions.layer2.ownedBy(gone) : []) this.#dirty.add(key)
     for (const key of this.#catalog.keys()) this.#dirty.add(key)
   }
@@ -315,7 +320,7 @@ export class Speaker {
       return { ...own, speakers, interfaces: new Map(), mute: new Set(mute ? [node] : []), drained, unaware: speakers }
     }
     const view = membership.view()
-    this.#membersSeen = view?.fingerprint
+    this.#members = view
     return view && { ...own, ...view }
   }
 

@@ -103,6 +103,7 @@ export const CHECKS: readonly Check[] = [
   onNodes('nodes', 'nodes in one network have the same MTU', 'mtuDiffers'),
   onNodes('nodes', 'no other program speaks BGP with our routers', 'bgpPortTaken'),
   onNodes('nodes', 'the nodes have the interfaces that advertisements name', 'interfaceMissing'),
+  onNodes('nodes', 'the interfaces for Layer 2 have a carrier', 'noCarrier'),
   {
     group: 'configuration',
     title: 'the objects of metallb.io are valid',

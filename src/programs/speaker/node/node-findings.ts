@@ -2,10 +2,11 @@
 /** What is wrong with a node: the things that only its speaker can see. */
 import { answersArp } from '../../../l2/scan.ts'
 import { formatIp, parseIp } from '../../../lib/ip.ts'
-import type { Link } from '../../../lib/net.ts'
-import { type Cidr, formatCidr, overlap, parseCidr, rangeOf } from '../../../lib/prefix.ts'
+import { type Link, networksOf } from '../../../lib/net.ts'
+import { formatCidr } from '../../../lib/prefix.ts'
+import type { L2Advertisement } from '../../../model/advertisement.ts'
 import type { Model } from '../../../model/model.ts'
-import type { Pool } from '../../../model/pool.ts'
+import { isInNetwork, type Pool } from '../../../model/pool.ts'
 import { list } from '../../../model/wording.ts'
 import type { Finding } from '../../daemon/finding.ts'
 import { missingInterface } from '../../daemon/missing-interface.ts'
@@ -68,6 +69,7 @@ const FLAWS: readonly (readonly [NodeCode, (scene: NodeScene) => NodeFlaw | null
   ['mtuDiffers', mtuDiffers],
   ['bgpPortTaken', bgpPortTaken],
   ['interfaceMissing', interfaceMissing],
+  ['noCarrier', noCarrier],
   ['poolOutsideNetworks', poolOutsideNetworks],
   ['poolInsideNetwork', poolInsideNetwork],
 ]
@@ -157,11 +159,20 @@ function interfaceMissing({ node, model, links }: NodeScene): NodeFlaw | null {
   return { message: missingInterface({ ads: names, interfaces, there }) }
 }
 
-/** The networks of these links. An address that stands alone has none. */
-function networksOf(links: readonly Link[]): readonly Cidr[] {
-  const texts = links.flatMap((link) => link.addresses.map(({ address, prefixBits }) => `${address}/${prefixBits}`))
-  const networks = [...new Set(texts)].flatMap((text) => parseCidr(text) ?? [])
-  return networks.filter((network) => rangeOf(network).last > network.first)
+/** The interfaces by which clients would reach a pool, if none of them has a carrier. */
+function noCarrier({ node, model, links }: NodeScene): NodeFlaw | null {
+  const ways = (model?.pools ?? []).map((pool) => {
+    const ads = model?.l2ByPool.get(pool.name)?.filter((ad) => ad.nodes.has(node)) ?? []
+    const isWay = (link: Link, { interfaces }: L2Advertisement) =>
+      interfaces.length > 0 ? interfaces.includes(link.name) : networksOf([link]).some((one) => isInNetwork(pool, one))
+    return { pool, own: links.filter((link) => ads.some((ad) => isWay(link, ad))) }
+  })
+  const cut = ways.filter(({ own }) => own.length > 0 && !own.some(({ carrier }) => carrier))
+  if (cut.length === 0) return null
+  const names = list([...new Set(cut.flatMap(({ own }) => own.map(({ name }) => name)))])
+  const pools = namesOf(cut.map(({ pool }) => pool))
+  const message = `there is no carrier on ${names}, so clients of pool ${pools} do not reach this node; check the cable, the port of the switch, and the members of a bond or bridge`
+  return { message }
 }
 
 /** Hosts ask by ARP only for addresses of their own network. */
@@ -170,9 +181,9 @@ function poolOutsideNetworks({ node, model, links }: NodeScene): NodeFlaw | null
   const answered = (model?.pools ?? []).filter(({ name }) =>
     model?.l2ByPool.get(name)?.some((ad) => ad.nodes.has(node)),
   )
-  const outside = answered.filter((pool) => !networks.some((network) => isIn(pool, network)))
+  const outside = answered.filter((pool) => !networks.some((network) => isInNetwork(pool, network)))
   if (networks.length === 0 || outside.length === 0) return null
-  const there = list([...new Set(networks.map(formatCidr))])
+  const there = list(networks.map(formatCidr))
   const message = `pool ${namesOf(outside)} is announced on Layer 2, and no network of this node contains it (${there}), so hosts do not ask for its addresses; take some of that network, or announce the pool by BGP`
   return { message }
 }
@@ -183,8 +194,8 @@ function poolInsideNetwork({ node, model, links }: NodeScene): NodeFlaw | null {
   const routed = (model?.pools ?? []).filter(({ name }) => {
     return model?.bgpByPool.get(name)?.some((ad) => ad.nodes.has(node)) && !model.l2ByPool.has(name)
   })
-  const inside = routed.filter((pool) => networks.some((network) => isIn(pool, network)))
-  const network = networks.find((one) => inside.some((pool) => isIn(pool, one)))
+  const inside = routed.filter((pool) => networks.some((network) => isInNetwork(pool, network)))
+  const network = networks.find((one) => inside.some((pool) => isInNetwork(pool, one)))
   if (!network) return null
   const message = `pool ${namesOf(inside)} is announced by BGP only and lies in ${formatCidr(network)}, a network of this node, whose hosts ask for it by ARP and get no answer; take addresses outside it, or add an L2Advertisement`
   return { message }
@@ -192,8 +203,4 @@ function poolInsideNetwork({ node, model, links }: NodeScene): NodeFlaw | null {
 
 function namesOf(pools: readonly Pool[]): string {
   return list(pools.map(({ name }) => name))
-}
-
-function isIn({ blocks }: Pool, network: Cidr): boolean {
-  return blocks.some(({ range }) => overlap(range, rangeOf(network)))
 }

@@ -14,7 +14,6 @@ import type { EventWrite } from '../../../lib/object.ts'
 import type { Network } from '../../../lib/sockets.ts'
 import { supervise } from '../../../lib/supervise.ts'
 import { unguessable } from '../../../lib/unguessable.ts'
-import type { Model } from '../../../model/model.ts'
 import { isDrained, type Node } from '../../../model/node.ts'
 import { openAnswerPort } from '../../../os/answer-port.ts'
 import { openBfdReflex } from '../../../os/bfd-reflex.ts'
@@ -25,9 +24,9 @@ import { DrainSteps } from './drain-steps.ts'
 import { HealthGates, type HealthGatesOptions } from './health-gates.ts'
 import { Lookout, type LookoutOptions } from './lookout.ts'
 import type { Membership } from './membership.ts'
+import { type Advertised, advertisedIn, ownLinks } from './own-links.ts'
 import { Ring, type WatchHooks } from './ring.ts'
 import { type RingConfig, ringSettings } from './ring-config.ts'
-import type { Metadata } from './ring-metadata.ts'
 
 export type MembershipOptions = Readonly<{
   config: RingConfig
@@ -117,9 +116,9 @@ export async function openMembership(options: MembershipOptions): Promise<OpenMe
     event: (event) => tellEvent(event),
     ...(openProbe && { openProbe }),
   })
-  let named: ReadonlySet<string> = new Set()
+  let advertised: Advertised = { named: new Set(), pools: [] }
   const sayOwn = () =>
-    ring.say({ ...ownLinks(localOnes(), named), mute, mtu: mtuAt(config.bind.address, links.list()) })
+    ring.say({ ...ownLinks(localOnes(), advertised), mute, mtu: mtuAt(config.bind.address, links.list()) })
   links.onChange(sayOwn)
   sayOwn()
   const drain = new DrainSteps(clock, (step) => {
@@ -151,7 +150,7 @@ export async function openMembership(options: MembershipOptions): Promise<OpenMe
     claimed: () => lookout.claimed(),
     announces: () => supervise('announcing', announce()),
     configured(model) {
-      named = interfacesNamedIn(model)
+      advertised = advertisedIn(model)
       sayOwn()
       const before = nodes
       nodes = model.nodes
@@ -192,7 +191,7 @@ function openRing(options: MembershipOptions, around: Around): Promise<Ring> {
     watchPort: watch?.port ?? 0,
     start,
     openGossip: (meta) =>
-      openGossip({ ...common, name: node, bind, config: gossip, key, label: '', meta, network, hosts }),
+      openGossip({ ...common, name: node, bind, config: gossip, key, label: '', meta, network, hosts, isHidden: true }),
     openWatches: (hooks) => openWatches(options, around, { start, ...hooks }),
     discovery: discover({ nodes: () => nodes().values(), port: bind.port, own: { node, address: bind.address } }),
     macOf,
@@ -255,21 +254,7 @@ function openWatches(
   }
 }
 
-function ownLinks(
-  local: ReturnType<typeof localLinks>,
-  named: ReadonlySet<string>,
-): Pick<Metadata, 'lacking' | 'macs'> {
-  const macs = [...local.values()].flatMap(({ mac }) => mac ?? [])
-  return { lacking: named.difference(local), macs: [...new Set(macs)].toSorted() }
-}
-
 /** The MTU of the link with this address; 0 if there is none. */
 function mtuAt(own: string, links: readonly Link[]): number {
   return links.find(({ addresses }) => addresses.some(({ address }) => address === own))?.mtu ?? 0
-}
-
-function interfacesNamedIn({ l2ByPool }: Model): ReadonlySet<string> {
-  const names = new Set<string>()
-  for (const ads of l2ByPool.values()) for (const ad of ads) for (const name of ad.interfaces) names.add(name)
-  return names
 }

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { fromHex, toHex } from '../../../lib/bytes.ts'
+import { parseCidr } from '../../../lib/prefix.ts'
 import { gateKey } from '../../../plan/gate.ts'
 import type { GateStates } from './gate-states.ts'
 import { decodeMetadata, encodeMetadata, METADATA_BYTES, type Metadata } from './ring-metadata.ts'
@@ -17,6 +18,8 @@ const BARE: Metadata = {
   start: '',
   gates: new Map(),
   lacking: new Set(),
+  unplugged: new Set(),
+  networks: null,
   macs: [],
   mtu: 0,
 }
@@ -24,6 +27,8 @@ const GATES: GateStates = new Map([
   ['8080/', 'passing'],
   ['8080/healthz', 'failing'],
 ])
+
+const networks = (...texts: readonly string[]) => texts.flatMap((text) => parseCidr(text) ?? [])
 
 const VECTORS: [string, Partial<Metadata>, string][] = [
   ['nothing to say', {}, '4d6201 01 0001 00 03 0002 0000'],
@@ -36,6 +41,13 @@ const VECTORS: [string, Partial<Metadata>, string][] = [
   ['its start', { start: '0123456789abcdef' }, '4d6201 01 0001 00 03 0002 0000 08 0008 0123456789abcdef'],
   ['gates', { gates: GATES }, '4d6201 01 0001 00 03 0002 0000 04 0004 c0fc01 03'],
   ['interfaces', { lacking: new Set(['eth1', 'b']) }, '4d6201 01 0001 00 03 0002 0000 05 0007 6200 6574683100'],
+  ['interfaces without a carrier', { unplugged: new Set(['b']) }, '4d6201 01 0001 00 03 0002 0000 0a 0002 6200'],
+  ['it knows of networks, and is in none', { networks: [] }, '4d6201 01 0001 20 03 0002 0000'],
+  [
+    'networks',
+    { networks: networks('192.0.2.0/24', '10.128.0.0/9', '2001:db8::/64') },
+    '4d6201 01 0001 20 03 0002 0000 0b 0010 18c00002 090a80 c020010db800000000',
+  ],
   ['an MTU', { mtu: 9000 }, '4d6201 01 0001 00 03 0002 0000 09 0002 2328'],
   [
     'MAC addresses',
@@ -62,6 +74,20 @@ for (const [name, hex] of NONE) test(`no metadata: ${name}`, () => assert.equal(
 
 test('unknown fields are passed over', () => {
   assert.deepEqual(decodeMetadata(fromHex('4d6201 63 0003 616263 01 0001 01')), { ...BARE, announces: true })
+})
+
+test('networks: host bits are dropped, and an impossible or cut one ends the list', () => {
+  for (const rest of ['21 0a00000000', '18 0a00']) {
+    const value = fromHex(`09 0aff ${rest}`)
+    const bytes = Uint8Array.of(...fromHex('4d6201 01 0001 20 0b 00'), value.length, ...value)
+    assert.deepEqual(decodeMetadata(bytes)?.networks, networks('10.128.0.0/9'))
+  }
+})
+
+test('of many networks, the first 16 are told and read', () => {
+  const many = networks(...Array.from({ length: 200 }, (_, at) => `10.0.${at}.0/24`))
+  assert.deepEqual(decodeMetadata(encodeMetadata({ ...BARE, networks: many }))?.networks, many.slice(0, 16))
+  assert.equal(decodeMetadata(fromHex(`4d6201 01 0001 20 0b 0190 ${'180a0000'.repeat(100)}`))?.networks?.length, 16)
 })
 
 test('cut anywhere, it is none or one with less', () => {

@@ -7,7 +7,7 @@
  *   u8 kind · u16 length · value    any number of them; unknown kinds are skipped
  *
  *   1 flags     u8: 1 announces (otherwise it is still starting) · 4 mute on Layer 2 · 8 drained ·
- *               16 no BGP session
+ *               16 no BGP session · 32 its election knows carriers, networks and the taint out-of-service
  *   2 version   text
  *   3 watch     u16 port on which it is watched
  *   4 gates     states of health gates, as in gate-states.ts
@@ -15,14 +15,21 @@
  *   6 macs      6 bytes each
  *   8 start     8 random bytes, new for each process
  *   9 mtu       u16 size of the largest packet on the link of the ring
+ *  10 unplugged interfaces that advertisements name and that have no carrier: as `lacking`
+ *  11 networks  each: u8 length of the prefix, plus 128 for IPv6 · the bytes that this length covers
  */
 import { formatMac, fromHex, parseMac, toHex } from '../../../lib/bytes.ts'
+import { WIDTH } from '../../../lib/ip.ts'
+import { ipBytes, readIp } from '../../../lib/ip-bytes.ts'
+import { type Cidr, mask } from '../../../lib/prefix.ts'
 import { decodeGates, encodeGates, type GateStates, gatesThatFit } from './gate-states.ts'
 
 /** memberlist's limit (MetaMaxSize). */
 export const METADATA_BYTES = 512
 /** Part of these for the gates, which tenants ask for; the rest is for the node itself. */
 export const GATE_BYTES = 384
+/** Part of the rest for networks: 16 of IPv4 with 24 bits, or 7 of IPv6 with 64 bits. */
+const NETWORK_BYTES = 64
 
 export type Metadata = Readonly<{
   /** The speaker has planned everything, and answers for its addresses. */
@@ -42,28 +49,50 @@ export type Metadata = Readonly<{
   gates: GateStates
   /** Names of interfaces. */
   lacking: ReadonlySet<string>
+  /** Names of interfaces without a carrier. */
+  unplugged: ReadonlySet<string>
+  /**
+   * The networks of pools in which the node has an address, on an interface with a carrier; none has the full length.
+   * Null: an older speaker, whose election knows no carriers, no networks and no taint out-of-service.
+   */
+  networks: readonly Cidr[] | null
   macs: readonly string[]
   /** In bytes; 0: unknown. */
   mtu: number
 }>
 
 const HEAD = [0x4d, 0x62, 1]
-const KINDS = { flags: 1, version: 2, watch: 3, gates: 4, lacking: 5, macs: 6, start: 8, mtu: 9 } as const
+const KINDS = {
+  flags: 1,
+  version: 2,
+  watch: 3,
+  gates: 4,
+  lacking: 5,
+  macs: 6,
+  start: 8,
+  mtu: 9,
+  unplugged: 10,
+  networks: 11,
+} as const
 const ANNOUNCES = 1
 const MUTE = 4
 const DRAINED = 8
 const UNHEARD = 16
+const KNOWS_NETWORKS = 32
+const IPV6 = 128
 
 /**
  * At most METADATA_BYTES. What does not fit is left out, from the end of each list, MAC addresses first. Nothing is
- * known of a gate that is left out, and an interface that is left out of `lacking` counts as present.
+ * known of a gate that is left out, and an interface that is left out counts as present and working, and the node has no
+ * address in a network that is left out.
  */
 export function encodeMetadata(metadata: Metadata): Uint8Array {
   const { announces, mute, drained, unheard, version, watchPort, start, gates, lacking, macs, mtu } = metadata
+  const { unplugged, networks } = metadata
   const flags = (announces ? ANNOUNCES : 0) | (mute ? MUTE : 0) | (drained ? DRAINED : 0) | (unheard ? UNHEARD : 0)
   const out = [...HEAD]
-  const put = (kind: number, values: Iterable<readonly number[]>) => {
-    const room = METADATA_BYTES - out.length - 3
+  const put = (kind: number, values: Iterable<readonly number[]>, mostBytes = METADATA_BYTES) => {
+    const room = Math.min(mostBytes, METADATA_BYTES - out.length - 3)
     const value: number[] = []
     for (const each of values) {
       if (value.length + each.length > room) break
@@ -71,15 +100,14 @@ export function encodeMetadata(metadata: Metadata): Uint8Array {
     }
     if (value.length > 0) out.push(kind, value.length >> 8, value.length & 0xff, ...value)
   }
-  put(KINDS.flags, [[flags]])
+  put(KINDS.flags, [[flags | (networks ? KNOWS_NETWORKS : 0)]])
   put(KINDS.version, [[...new TextEncoder().encode(version).subarray(0, 64)]])
   put(KINDS.watch, [[watchPort >> 8, watchPort & 0xff]])
   put(KINDS.start, [[...fromHex(start)]])
   if (mtu > 0) put(KINDS.mtu, [[(mtu >> 8) & 0xff, mtu & 0xff]])
-  put(
-    KINDS.lacking,
-    [...lacking].toSorted().map((name) => [...new TextEncoder().encode(name), 0]),
-  )
+  put(KINDS.networks, (networks ?? []).map(encodeNetwork), NETWORK_BYTES)
+  put(KINDS.unplugged, encodeNames(unplugged))
+  put(KINDS.lacking, encodeNames(lacking))
   const room = Math.min(GATE_BYTES, METADATA_BYTES - out.length - 3)
   const told = gatesThatFit([...gates.keys()], room)
   put(KINDS.gates, [encodeGates(new Map(told.map((gate) => [gate, gates.get(gate) ?? 'pending'])))])
@@ -122,14 +150,46 @@ function parse(bytes: Uint8Array): Metadata | null {
     watchPort: field('watch').length < 2 ? 0 : word(field('watch'), 0),
     start: toHex(field('start')),
     gates: decodeGates(field('gates')),
-    lacking: new Set(
-      text(field('lacking'))
-        .split('\0')
-        .filter((name) => name !== ''),
-    ),
+    lacking: decodeNames(field('lacking')),
+    unplugged: decodeNames(field('unplugged')),
+    networks: (flags & KNOWS_NETWORKS) === 0 ? null : decodeNetworks(field('networks').subarray(0, NETWORK_BYTES)),
     macs: chunks(field('macs'), 6).map(formatMac),
     mtu: field('mtu').length < 2 ? 0 : word(field('mtu'), 0),
   }
+}
+
+function encodeNames(names: ReadonlySet<string>): number[][] {
+  return [...names].toSorted().map((name) => [...new TextEncoder().encode(name), 0])
+}
+
+/** Most members name none, and share one set. */
+const NO_NAMES: ReadonlySet<string> = new Set()
+
+function decodeNames(bytes: Uint8Array): ReadonlySet<string> {
+  if (bytes.length === 0) return NO_NAMES
+  const names = text(bytes).split('\0')
+  return new Set(names.filter((name) => name !== ''))
+}
+
+function encodeNetwork({ family, first, prefixBits }: Cidr): number[] {
+  const bytes = ipBytes({ family, bits: first }).subarray(0, Math.ceil(prefixBits / 8))
+  return [prefixBits + (family === 'ipv6' ? IPV6 : 0), ...bytes]
+}
+
+/** Ends at the first network that is cut off or has an impossible length. */
+function decodeNetworks(bytes: Uint8Array): Cidr[] {
+  const networks: Cidr[] = []
+  for (let at = 0; at < bytes.length; ) {
+    const head = bytes[at++] ?? 0
+    const [family, prefixBits] = [head < IPV6 ? 'ipv4' : 'ipv6', head % IPV6] as const
+    const end = at + Math.ceil(prefixBits / 8)
+    if (prefixBits >= WIDTH[family] || end > bytes.length) break
+    const whole = new Uint8Array(16)
+    whole.set(bytes.subarray(at, end))
+    networks.push({ family, first: mask(readIp(whole, family), prefixBits).bits, prefixBits })
+    at = end
+  }
+  return networks
 }
 
 /** Complete chunks only. */

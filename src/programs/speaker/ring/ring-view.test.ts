@@ -19,6 +19,8 @@ const member = (name: string, fields: Partial<Metadata> = {}): RingMember => ({
     start: '',
     gates: new Map(),
     lacking: new Set(),
+    unplugged: new Set(),
+    networks: [],
     macs: [],
     mtu: 0,
     ...fields,

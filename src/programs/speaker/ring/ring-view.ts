@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The ring as the plan sees it: which nodes may announce, what each lacks, and whose health checks fail. */
+import type { Cidr } from '../../../lib/prefix.ts'
+import { NodeNetworks } from '../../../plan/networks.ts'
 import type { World } from '../../../plan/world.ts'
-import type { GateStates } from './gate-states.ts'
 import type { GateTally } from './gate-tally.ts'
 import type { Metadata } from './ring-metadata.ts'
 
@@ -12,12 +13,14 @@ import type { Metadata } from './ring-metadata.ts'
 export type RingMember = Readonly<{ name: string; metadata: Metadata | null; begins?: boolean }>
 
 /** The part of the plan's world that comes from the ring. */
-export type RingView = Pick<World, 'speakers' | 'interfaces'> &
+export type RingView = Required<Pick<World, 'speakers' | 'interfaces' | 'unplugged' | 'networks' | 'hasOlderSpeaker'>> &
   Readonly<{
     mute: NonNullable<World['mute']>
     drained: NonNullable<World['drained']>
     unaware: NonNullable<World['unaware']>
     unheard: NonNullable<World['unheard']>
+    /** By node, a text that changes when its interfaces or networks do. */
+    links: ReadonlyMap<string, string>
     /** Has the current answer for any gate, since a Service may ask for one that is new on this node. */
     failing: NonNullable<World['failing']>
     /**
@@ -38,18 +41,39 @@ export function ringView(members: readonly RingMember[], tally: GateTally): Ring
   const [mute, drained] = [whoSay('mute'), whoSay('drained')]
   // A drained node has ended its sessions itself, and begins them again if it has to.
   const unheard = whoSay('unheard').difference(drained)
-  const interfaces = new Map<string, Pick<ReadonlySet<string>, 'has'>>()
-  const gates = new Map<string, GateStates>()
-  for (const { name, metadata } of there) {
-    if (!metadata) continue
-    gates.set(name, metadata.gates)
-    const { lacking } = metadata
-    if (lacking.size > 0) interfaces.set(name, { has: (each) => !lacking.has(each) })
-  }
+  const ours = new Map(there.flatMap(({ name, metadata }) => (metadata ? [[name, metadata] as const] : [])))
+  const gates = new Map([...ours].map(([name, metadata]) => [name, metadata.gates]))
+  // A speaker that still starts counts, too: it answers before it says so.
+  const hasOlderSpeaker = members.some(({ metadata }) => !metadata?.networks)
+  const told = linksOf(ours)
   tally.update(gates, { beginner: members.find(({ begins }) => begins)?.name ?? null, unheard })
-  const lacks = ordered.map(({ name, metadata }) => [name, [...(metadata?.lacking ?? [])].toSorted()])
   // Sessions may come and go. To all Services they only matter while a node is drained; the tally knows the others.
   const sets = [speakers, mute, drained, unaware, drained.size > 0 ? unheard : []]
-  const fingerprint = JSON.stringify([...sets.map((names) => [...names]), lacks])
-  return { speakers, interfaces, mute, drained, unaware, unheard, failing: tally, fingerprint }
+  const fingerprint = JSON.stringify([...sets.map((names) => [...names]), [...told.links], hasOlderSpeaker])
+  return { speakers, ...told, hasOlderSpeaker, mute, drained, unaware, unheard, failing: tally, fingerprint }
+}
+
+/** The speakers that have gone since the earlier view, or whose interfaces have changed. */
+export function weakenedSince(before: RingView, now: RingView): ReadonlySet<string> {
+  const isSame = (name: string) => now.speakers.has(name) && now.links.get(name) === before.links.get(name)
+  return new Set(before.speakers.values().filter((name) => !isSame(name)))
+}
+
+/** What these members tell about their interfaces. */
+function linksOf(
+  members: ReadonlyMap<string, Metadata>,
+): Pick<RingView, 'interfaces' | 'unplugged' | 'networks' | 'links'> {
+  const interfaces = new Map<string, Pick<ReadonlySet<string>, 'has'>>()
+  const unplugged = new Map<string, ReadonlySet<string>>()
+  const networks = new Map<string, readonly Cidr[]>()
+  const links = new Map<string, string>()
+  for (const [name, metadata] of members) {
+    const { lacking } = metadata
+    if (lacking.size > 0) interfaces.set(name, { has: (each) => !lacking.has(each) })
+    if (metadata.unplugged.size > 0) unplugged.set(name, metadata.unplugged)
+    if (metadata.networks) networks.set(name, metadata.networks)
+    const prefixes = metadata.networks?.map(({ first, prefixBits }) => `${first}/${prefixBits}`) ?? []
+    links.set(name, [lacking, metadata.unplugged, prefixes].map((some) => [...some].toSorted().join()).join(' '))
+  }
+  return { interfaces, unplugged, networks: new NodeNetworks(networks), links }
 }

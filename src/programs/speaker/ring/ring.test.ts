@@ -29,6 +29,8 @@ const METADATA: Metadata = {
   start: '0123456789abcdef',
   gates: new Map(),
   lacking: new Set(),
+  unplugged: new Set(),
+  networks: [],
   mute: false,
   drained: false,
   unheard: false,
@@ -65,6 +67,8 @@ async function rig({ watched = true } = {}) {
   const hooks: { gossip?: GossipListener; watch?: WatchHooks } = {}
   const gossip: Gossip = {
     local: at(1),
+    isHidden: false,
+    appear: () => note('appear'),
     listen: (listener) => void (hooks.gossip = listener),
     members: () => world.members,
     join: (peers) => {

@@ -87,6 +87,8 @@ export class Ring {
   #isAway = false
   #isHandingOver = false
   #return: Timer | undefined
+  /** Resolves when the others have heard of this speaker. */
+  #appearing: Promise<unknown> = Promise.resolve()
 
   /** Use `open`. */
   constructor(options: RingOptions, gossip: Gossip, own: Metadata) {
@@ -124,6 +126,8 @@ export class Ring {
       start: options.start,
       gates: new Map(),
       lacking: new Set(),
+      unplugged: new Set(),
+      networks: [],
       macs: [],
       mtu: 0,
     }
@@ -163,10 +167,28 @@ export class Ring {
   /** Searches for the others. While another machine has our name, stays out of the ring and does not resolve. */
   async #enter(): Promise<void> {
     do {
-      await within(this.#options.clock, JOIN_MS, this.#search.run())
+      await within(
+        this.#options.clock,
+        JOIN_MS,
+        this.#search.run().then(() => this.#appear()),
+      )
       this.#isAway = await this.#name.isTaken()
       if (this.#isAway && !this.#leaving) await this.#stayAway()
     } while (this.#isAway && !this.#leaving)
+  }
+
+  /**
+   * Lets the others hear of this speaker, which has only listened so far. MetalLB's speakers give up addresses as soon as
+   * they hear of a member, so beside them this waits until we answer. Ours wait for `announces` in the metadata.
+   */
+  async #appear(): Promise<void> {
+    const mayAppear = () => this.#own.announces || this.#others().every(({ meta }) => decodeMetadata(meta) !== null)
+    if (this.#gossip.isHidden && !this.#leaving && mayAppear()) {
+      this.#gossip.appear()
+      // The search finds those that were hidden, too, when we asked them.
+      this.#appearing = Promise.all([this.#gossip.resync(), this.#search.run()])
+    }
+    await this.#appearing
   }
 
   /** Leaves the ring if another machine turns out to have our name after we have joined. */
@@ -352,6 +374,7 @@ export class Ring {
     queueMicrotask(() => {
       this.#changed = false
       if (this.#leaving) return
+      if (!this.#isAway && (this.#own.announces || !this.isAlone)) supervise('joining the ring', this.#appear())
       this.#watch()
       for (const listener of this.#listeners) listener()
     })

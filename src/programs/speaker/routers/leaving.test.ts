@@ -11,6 +11,7 @@ const node = (fields: Partial<Node> = {}): Node => ({
   addresses: [],
   networkUnavailable: false,
   isLost: false,
+  outOfService: false,
   excluded: false,
   leaving: null,
   drain: null,

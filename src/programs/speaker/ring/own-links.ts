@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+/** What a speaker tells the ring about the interfaces of its node, so that all speakers know where clients can reach it. */
+import { isPlugged } from '../../../l2/scan.ts'
+import { type Link, networksOf } from '../../../lib/net.ts'
+import type { Model } from '../../../model/model.ts'
+import { isInNetwork, type Pool } from '../../../model/pool.ts'
+import type { Metadata } from './ring-metadata.ts'
+
+/** The interfaces that L2Advertisements name, and the pools that they announce. */
+export type Advertised = Readonly<{ named: ReadonlySet<string>; pools: readonly Pool[] }>
+
+/** What the L2Advertisements of this configuration ask of a node. */
+export function advertisedIn({ l2ByPool, pools }: Model): Advertised {
+  const named = new Set([...l2ByPool.values()].flat().flatMap(({ interfaces }) => interfaces))
+  return { named, pools: pools.filter(({ name }) => (l2ByPool.get(name) ?? []).length > 0) }
+}
+
+/**
+ * `local`: the links that Layer 2 may use, by name. Carriers and networks that concern no advertisement are left out,
+ * because all speakers plan all Services again when one of them changes.
+ */
+export function ownLinks(
+  local: ReadonlyMap<string, Link>,
+  { named, pools }: Advertised,
+): Pick<Metadata, 'lacking' | 'unplugged' | 'networks' | 'macs'> {
+  const links = [...local.values()]
+  const networks = networksOf(links.filter(isPlugged))
+  return {
+    lacking: named.difference(local),
+    unplugged: named.intersection(new Set(links.flatMap(({ name, carrier }) => (carrier ? [] : [name])))),
+    networks: networks.filter((network) => pools.some((pool) => isInNetwork(pool, network))),
+    macs: [...new Set(links.flatMap(({ mac }) => mac ?? []))].toSorted(),
+  }
+}
