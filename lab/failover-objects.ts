@@ -7,11 +7,15 @@ export type ObjectsPlan = Readonly<{
   addresses: readonly string[]
   /** The node that answers for all of them as long as it can; absent: the election spreads them. */
   preferred?: string
+  /** Those that the L2Advertisement names. */
+  interfaces?: readonly string[]
+  /** A node that is not ready, and tainted out-of-service. */
+  outOfService?: string
 }>
 
 type Manifest = Readonly<Record<string, unknown>>
 
-const POOL = ['198.18.0.0/15', '10.0.0.0/8']
+const POOL = ['198.18.0.0/15', '10.0.0.0/8', '2001:db8:1::/64']
 const ROLE = 'example.com/role'
 
 /** So many addresses for Services, 65,536 at most. */
@@ -20,11 +24,14 @@ export function someAddresses(count: number): string[] {
 }
 
 /** One document with all of it, as no controller is there to give addresses. */
-export function objectsOf({ nodes, addresses, preferred }: ObjectsPlan): string {
+export function objectsOf({ nodes, addresses, preferred, interfaces, outOfService }: ObjectsPlan): string {
   const items = [
-    ...nodes.map(({ name, address }) => nodeOf(name, address, name === preferred)),
+    ...nodes.map(({ name, address }) => ({
+      ...nodeOf(name, address, name === preferred),
+      ...(name === outOfService && OUT_OF_SERVICE),
+    })),
     metallb('IPAddressPool', { addresses: POOL }),
-    metallb('L2Advertisement', preferred === undefined ? {} : PREFERENCE),
+    metallb('L2Advertisement', { ...(preferred !== undefined && PREFERENCE), interfaces }),
   ]
   return listOf([...items, ...servicesWith(addresses)])
 }
@@ -40,13 +47,18 @@ function listOf(items: readonly Manifest[]): string {
 
 function servicesWith(addresses: readonly string[]): Manifest[] {
   return addresses.flatMap((ip) => {
-    const name = `service-${ip.replaceAll('.', '-')}`
+    const name = `service-${ip.replaceAll(/[.:]/g, '-')}`
     return [serviceOf(name, ip), sliceOf(name)]
   })
 }
 
 const PREFERENCE = {
   preferredNodeSelectors: [{ weight: 100, preference: { matchLabels: { [ROLE]: 'preferred' } } }],
+}
+
+const OUT_OF_SERVICE = {
+  spec: { taints: [{ key: 'node.kubernetes.io/out-of-service', effect: 'NoExecute' }] },
+  status: { conditions: [{ type: 'Ready', status: 'Unknown' }] },
 }
 
 function nodeOf(name: string, address: string, isPreferred: boolean): Manifest {

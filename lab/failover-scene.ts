@@ -8,7 +8,7 @@ import { cpSync, mkdirSync, mkdtempSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { rankingOf } from '../src/plan/election.ts'
 import { run } from './command.ts'
-import { objectsOf, servicesOf, someAddresses } from './failover-objects.ts'
+import { type ObjectsPlan, objectsOf, servicesOf, someAddresses } from './failover-objects.ts'
 import type { Host, HostPlan } from './host.ts'
 import { buildNetwork, cutSwitch, healSwitch, ISLAND } from './network.ts'
 import { Program } from './program.ts'
@@ -26,7 +26,8 @@ export type ScenePlan = Readonly<{
   example?: string
   /** What starts `metallb`; the checkout's launcher by default. */
   launcher?: readonly string[]
-}>
+}> &
+  Pick<ObjectsPlan, 'interfaces' | 'outOfService'>
 
 export type SpeakerPlan = Readonly<{
   /** The node that it takes itself for; the host's name by default. */
@@ -60,7 +61,7 @@ export class FailoverScene {
 
   /** `build` makes one. */
   constructor(plan: ScenePlan, hosts: readonly Host[]) {
-    const { nodes = THREE, addresses = someAddresses(30), preferred, example } = plan
+    const { nodes = THREE, addresses = someAddresses(30), example } = plan
     this.#plan = plan
     this.nodes = nodes
     this.addresses = addresses
@@ -72,7 +73,7 @@ export class FailoverScene {
       return
     }
     const known = nodes.map((name) => ({ name, address: this.host(name).plan.address }))
-    const objects = objectsOf({ nodes: known, addresses, ...(preferred !== undefined && { preferred }) })
+    const objects = objectsOf({ ...plan, nodes: known, addresses })
     writeFileSync(join(this.manifests, 'objects.json'), objects)
   }
 

@@ -39,7 +39,7 @@ export class Program {
     const silent = () => `${this.name} did not say ${word} after its start. ${this.describe()}`
     await until(
       () => {
-        if (this.#said().includes(word)) return true
+        if (this.log.includes(word)) return true
         if (this.#state() === 'has ended') throw notObserved(silent())
         return undefined
       },
@@ -69,13 +69,14 @@ export class Program {
 
   /** For somebody who has to look at it: is it running, and what did it say last. */
   describe(): string {
-    const lines = this.#said().trimEnd().split('\n')
+    const lines = this.log.trimEnd().split('\n')
     const state = this.#state()
     const last = lines.slice(state === 'has ended' ? -LAST_LINES : -1).join('\n    ')
     return `${this.name} ${state}; its last words in ${this.#log}: ${last === '' ? 'none' : last}`
   }
 
-  #said(): string {
+  /** All that it has written so far. */
+  get log(): string {
     return readText(this.#log) ?? ''
   }
 

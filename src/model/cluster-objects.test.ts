@@ -150,3 +150,19 @@ test('a node whose status is nonsense is still a node', () => {
     assert.deepEqual(parseNode(core('Node', 'n', { status })).addresses, [])
   }
 })
+
+const OUT_OF_SERVICE: [string, string, boolean][] = [
+  ['Unknown', 'node.kubernetes.io/out-of-service', true],
+  ['False', 'node.kubernetes.io/out-of-service', true],
+  ['True', 'node.kubernetes.io/out-of-service', false],
+  ['Unknown', 'node.kubernetes.io/unreachable', false],
+]
+for (const [ready, key, expected] of OUT_OF_SERVICE) {
+  test(`a Node with Ready ${ready} and the taint ${key} is ${expected ? '' : 'not '}out of service`, () => {
+    const object = {
+      ...node('n1', {}, { conditions: [{ type: 'Ready', status: ready }] }),
+      spec: { taints: [{ key }] },
+    }
+    assert.equal(parseNode(object).outOfService, expected)
+  })
+}

@@ -77,6 +77,11 @@ const STACKED: [string, string, Link][] = [
     { ...ETHERNET, index: 9, name: 'bond0' },
   ],
   [
+    'a bond without members: the kernel takes its carrier',
+    linkMessage('09000000', '03140000', `${named('bond0')}${MAC}${kind('bond')}`),
+    { ...ETHERNET, index: 9, name: 'bond0', carrier: false },
+  ],
+  [
     'a member of the bond',
     linkMessage('03000000', '43180100', `${named('eth1')}${MAC}${IN_LINK_9}${kind('', 'bond')}`),
     { ...ETHERNET, index: 3, name: 'eth1', hasMaster: true, master: 9 },

@@ -2,10 +2,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { l2Ad, labelled, node, pool, ready, type Sketch, service, world } from '../../test/plan/sample-world.ts'
+import { parseCidr } from '../lib/prefix.ts'
 import type { Endpoint } from '../model/endpoint.ts'
 import type { Service } from '../model/service.ts'
 import type { GateKey } from './gate.ts'
 import { electL2, planL2 } from './l2.ts'
+import { NodeNetworks } from './networks.ts'
 import type { SilenceReason } from './silence.ts'
 import type { World } from './world.ts'
 
@@ -36,6 +38,15 @@ const drained = (...names: string[]) => ({ drained: new Set(names) })
 /** No node has it. */
 const withoutEth1 = { interfaces: new Map(NODES.map((name) => [name, new Set(['eth0'])])) }
 const onEth1 = l2Ad(NODES, { interfaces: ['eth1', 'eth2'] })
+const unplugged = (...names: string[]) => ({ unplugged: new Map(names.map((name) => [name, new Set(['eth1'])])) })
+const networks = (given: Readonly<Record<string, string>>) => {
+  const all = Object.entries(given).map(
+    ([name, texts]) => [name, texts.split(' ').flatMap((text) => parseCidr(text) ?? [])] as const,
+  )
+  return { networks: new NodeNetworks(new Map(all)) }
+}
+const ONLY_C = networks({ 'node-a': '', 'node-b': '10.0.1.0/24 ::/0', 'node-c': '10.0.0.0/24' })
+
 const SILENT: [string, Case, SilenceReason, RegExp][] = [
   ['another type', { service: service({ type: 'ClusterIP' }) }, 'notLoadBalancer', /ClusterIP/],
   ['no address yet', { service: service({ ips: [] }) }, 'noIPAllocated', /no address/],
@@ -115,6 +126,24 @@ const SILENT: [string, Case, SilenceReason, RegExp][] = [
     'notOwner',
     /^no node can answer for 10\.0\.0\.1: node-a has none of the interfaces/,
   ],
+  [
+    'our interface has no carrier',
+    { sketch: { l2: [onEth1] }, fields: unplugged('node-b') },
+    'notOwner',
+    /node-a answers.*; node-b has no carrier on eth1$/,
+  ],
+  [
+    'no node has a carrier, and ours would answer',
+    { sketch: { l2: [onEth1] }, fields: unplugged(...NODES) },
+    'announceFailed',
+    /^no node that could answer for 10\.0\.0\.1 has a carrier on interface eth1/,
+  ],
+  [
+    'our node is in another network',
+    { fields: networks({ 'node-b': '10.0.1.0/24' }) },
+    'notOwner',
+    /node-a answers for 10\.0\.0\.1; node-b has no address in that network/,
+  ],
   ['another node won', { node: 'node-a' }, 'notOwner', /^node node-b answers for 10\.0\.0\.1$/],
   [
     'our speaker is dead',
@@ -166,6 +195,49 @@ const OWNERS: [string, Case, string | null][] = [
   [
     'the label ignored',
     { sketch: { nodes: unwell('node-b', { excluded: true }) }, fields: { ignoreExcludeLabel: true } },
+    'node-b',
+  ],
+  ['out of service', { sketch: { nodes: unwell('node-b', { outOfService: true }) } }, 'node-a'],
+  ['a lost node that nobody has tainted', { sketch: { nodes: unwell('node-b', { isLost: true }) } }, 'node-b'],
+  ['no carrier on an interface that nothing names', { fields: unplugged('node-b') }, 'node-b'],
+  [
+    'a carrier on one of two interfaces',
+    { sketch: { l2: [l2Ad(NODES, { interfaces: ['eth0', 'eth1'] })] }, fields: unplugged('node-b') },
+    'node-b',
+  ],
+  ['the only node in the network', { fields: ONLY_C }, 'node-c'],
+  [
+    'networks of different sizes',
+    { fields: networks({ 'node-a': '10.0.0.0/8', 'node-b': '', 'node-c': '10.0.0.0/24' }) },
+    'node-a',
+  ],
+  [
+    'a network of IPv6',
+    {
+      service: service({ ips: ['2001:db8::4'] }),
+      fields: networks({ 'node-a': '', 'node-b': '2001:db8::/64', 'node-c': '0.0.0.0/0' }),
+    },
+    'node-b',
+  ],
+  [
+    'only the network of the first address',
+    { service: service({ ips: ['10.0.0.1', '2001:db8::4'] }), fields: ONLY_C },
+    'node-c',
+  ],
+  [
+    'the network before a preference',
+    { sketch: { l2: [l2Ad(NODES, { scores: new Map([['node-a', 9]]) })] }, fields: ONLY_C },
+    'node-c',
+  ],
+  [
+    'the network before a health check',
+    { service: service(gated), fields: { ...ONLY_C, ...failing('8080/', 'node-c') } },
+    'node-c',
+  ],
+  ['the only node in the network is drained', { fields: { ...ONLY_C, ...drained('node-c') } }, 'node-c'],
+  [
+    'the only node in the network is not selected',
+    { sketch: { l2: [l2Ad(['node-a', 'node-b'])] }, fields: ONLY_C },
     'node-b',
   ],
   ['a dead speaker', { fields: { speakers: new Set(['node-a', 'node-c']) } }, 'node-a'],

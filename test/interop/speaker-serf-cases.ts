@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A speaker beside a member that is none of ours, as it tells people of it. Run by speaker-serf.test.ts. */
 import assert from 'node:assert/strict'
+import { rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -16,6 +17,13 @@ const [OURS, THEIRS] = ['node-1', 'node-2'] as const
 /** `4 × max(1, log10(2)) × 1 s` of suspicion, at most two probes before it, and a processor that is busy. */
 const SUSPECT_MS = 4000
 const DEAD_MS = 10_000
+
+const WRONG = {
+  apiVersion: 'metallb.io/v1beta1',
+  kind: 'L2Advertisement',
+  metadata: { name: 'wrong', namespace: 'metallb-system' },
+  spec: { nodeSelectors: [{ matchExpressions: [{ key: 'zone', operator: 'Near' }] }] },
+}
 
 type Told = Readonly<{ members: ReadonlyMap<string, string>; leaders: ReadonlyMap<string, string> }>
 
@@ -37,12 +45,21 @@ async function told(scene: FailoverScene): Promise<Told> {
   }
 }
 
-test('serf leads what the election gives it, and its part is ours when memberlist calls it dead', async () => {
+test('serf hears of ours when that answers, leads what the election gives it, and its part is ours when memberlist calls it dead', async () => {
   const nodes = [OURS, THEIRS]
   const scene = await buildScene({ nodes, launcher: LAUNCHER_FOR_SERF })
   const serf = new Serf(scene, THEIRS)
   await serf.program.said('agent: Serf agent starting')
-  await scene.start(OURS)
+  // With this error ours cannot answer. It learns the members, and must stay unknown to them until it does answer.
+  const wrong = join(scene.manifests, 'wrong.json')
+  writeFileSync(wrong, JSON.stringify(WRONG))
+  const speaker = scene.launch(OURS)
+  await speaker.said('not ready: configuration', 60_000)
+  assert.equal((await told(scene)).members.get(THEIRS), 'alive memberlist')
+  assert.doesNotMatch(serf.program.log, new RegExp(`EventMemberJoin: ${OURS}`))
+  rmSync(wrong)
+  await speaker.said('"msg":"ready"')
+  await serf.program.said(`EventMemberJoin: ${OURS}`)
   await serf.sees(OURS, 'alive', 5000)
   const { members, leaders } = await told(scene)
   assert.equal(members.get(THEIRS), 'alive memberlist')

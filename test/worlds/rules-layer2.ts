@@ -69,6 +69,19 @@ export const LAYER2_RULES = [
       'if (false)',
     ],
     [
+      'out-of-service',
+      'nor is one that is not ready and has the taint out-of-service',
+      'if (state?.outOfService && !world.hasOlderSpeaker)',
+      'if (false)',
+    ],
+    [
+      'in-network',
+      'a node without an address in the network of the address is no candidate where another one has one',
+      'isInNetwork ? preferring(able, isInNetwork) : able',
+      'able',
+    ],
+    ['none-in-network', 'where no node has one, all are candidates', 'better.length > 0 ? better : nodes', 'better'],
+    [
       'excluded',
       'nor is one with the label that excludes it from load balancers',
       'if (state?.excluded && !world.ignoreExcludeLabel) {',

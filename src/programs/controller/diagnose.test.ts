@@ -170,3 +170,16 @@ test('where an error holds advertisements back, the Service hears of the error, 
   const other = { ...why, reason: 'noEndpoints' } as const
   assert.equal(unlessHeldBack(other, service(), { held, problems: [error] }), other)
 })
+
+test('the node that should answer has no carrier: the message names the cable, and not the Pod', async () => {
+  const endpoints = [{ addresses: ['10.9.0.1'], conditions: { ready: true }, nodeName: 'a' }]
+  const api = { request: async () => ({ items: [{ endpoints }] }) }
+  const around = { api, barred: { obstacle: async () => null }, sessions: { all: [], ofService: [] } }
+  const speakers = {
+    mute: async () => [],
+    interfaces: async () => new Map<string, MissingInterface>(),
+    running: async () => new Map([['a', { drainsOnCordon: false, links: { noCarrier: 'check the cable' } }]]),
+  }
+  const why = await diagnose(service(), { ...around, speakers, world: world({ nodes: NODES, l2: [l2Ad(['a'])] }) })
+  assert.equal(why?.message, 'no node answers for default/web; a should, and reports: check the cable')
+})

@@ -60,9 +60,12 @@ async function findReason(
   return { reason: why.reason, message: `${why.message}; ${join(instead, '; ')}` }
 }
 
-/** No speaker runs on any of the nodes that should announce: then its DaemonSet is the place to look at. */
+/** Names a better place to look at than the speaker: the cable of its node, or its DaemonSet if no speaker runs. */
 function unlessMissing(why: Unannounced, { key }: Service, running: RunningSpeakers): Unannounced {
   const { nodes = [] } = why
+  const [first = ''] = nodes
+  const unplugged = nodes.length === 1 ? running.get(first)?.links?.noCarrier : undefined
+  if (unplugged) return { ...why, message: `no node answers for ${key}; ${first} should, and reports: ${unplugged}` }
   if (nodes.some((node) => running.has(node))) return why
   const message =
     `no speaker runs on ${list(nodes.toSorted())}, where ${key} should be announced; ` +

@@ -80,6 +80,15 @@ test('what nodes have instead of an interface that they lack is read from what t
   )
 })
 
+test('what a speaker reports about its interfaces is kept with it, up to a length', async () => {
+  const conditions = ['noCarrier', 'mtuDiffers'].map((code) => ({
+    type: `metallb.io/${code}`,
+    message: 'x'.repeat(600),
+  }))
+  const running = await survey([pod('a', OURS)], [{ ...state('speaker-a'), status: { conditions } }]).speakers.running()
+  assert.deepEqual(running.get('a')?.links, { noCarrier: 'x'.repeat(500) })
+})
+
 test('a thousand who ask at once are served by one look', async () => {
   const { speakers, asked } = survey([pod('a', OURS)], [])
   await Promise.all(Array.from({ length: 1000 }, () => speakers.mute()))

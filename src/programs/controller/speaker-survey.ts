@@ -12,7 +12,7 @@ import type { Clock } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import { fieldAt, listAt, textAt } from '../../lib/unchecked.ts'
 import { type MissingInterface, readMissingInterface } from '../daemon/missing-interface.ts'
-import { CONDITION_PREFIX } from '../daemon/node-codes.ts'
+import { CONDITION_PREFIX, type NodeCode } from '../daemon/node-codes.ts'
 import { isSpeakerPod } from '../daemon/speaker-pods.ts'
 
 /** All calls within this time share one answer: thousands of Services can become silent at once. */
@@ -22,8 +22,18 @@ const DRAIN_ON_CORDON = '--drain-on-cordon'
 
 export type SpeakerSurveyOptions = Readonly<{ api: KubeApi; namespace: string; clock: Clock; log: Log }>
 
-/** Running speakers, by node. `drainsOnCordon`: it runs with --drain-on-cordon, which only speakers have. */
-export type RunningSpeakers = ReadonlyMap<string, Readonly<{ drainsOnCordon: boolean }>>
+/** What makes a speaker a later choice on Layer 2, and only the speaker can see. */
+const LINK_CODES = ['noCarrier', 'interfaceMissing', 'poolOutsideNetworks'] as const satisfies readonly NodeCode[]
+const LONGEST_FINDING = 500
+
+/** The sentences in which a speaker reports these findings, by code. */
+export type LinkFindings = Readonly<Partial<Record<(typeof LINK_CODES)[number], string>>>
+
+/**
+ * Running speakers, by node. `drainsOnCordon`: it runs with --drain-on-cordon, which only speakers have. `links` is absent
+ * if it reports nothing about its interfaces.
+ */
+export type RunningSpeakers = ReadonlyMap<string, Readonly<{ drainsOnCordon: boolean; links?: LinkFindings }>>
 
 type Survey = Readonly<{
   running: RunningSpeakers
@@ -67,13 +77,20 @@ export class SpeakerSurvey {
   }
 
   async #ask(): Promise<Survey> {
-    const [running, states] = await Promise.all([
+    const [pods, states] = await Promise.all([
       this.#collect(PODS, (pod) => [speakerNode(pod), { drainsOnCordon: drainsOnCordon(pod) }]),
-      this.#collect(CONFIGURATION_STATES, (state) => [textAt(state, 'metadata', 'name'), missingIn(state)]),
+      this.#collect(CONFIGURATION_STATES, (state) => [textAt(state, 'metadata', 'name'), linkFindingsIn(state)]),
     ])
+    const running: RunningSpeakers = new Map(
+      [...pods].map(([node, pod]) => {
+        const links = states.get(`${SPEAKER}-${node}`)
+        return [node, links ? { ...pod, links } : pod]
+      }),
+    )
     const mute = [...running.keys()].filter((node) => !states.has(`${SPEAKER}-${node}`)).toSorted()
     this.#say(mute)
-    const lacking = [...states].flatMap(([name, missing]) => {
+    const lacking = [...states].flatMap(([name, links]) => {
+      const missing = readMissingInterface(links?.interfaceMissing ?? '')
       return missing ? [[name.replace(`${SPEAKER}-`, ''), missing] as const] : []
     })
     const interfaces = new Map(lacking)
@@ -111,10 +128,13 @@ export class SpeakerSurvey {
   }
 }
 
-function missingIn(state: unknown): MissingInterface | null {
+function linkFindingsIn(state: unknown): LinkFindings | null {
   const conditions = listAt(state, 'status', 'conditions')
-  const found = conditions.find((one) => textAt(one, 'type') === `${CONDITION_PREFIX}interfaceMissing`)
-  return readMissingInterface(textAt(found, 'message'))
+  const found = LINK_CODES.flatMap((code) => {
+    const condition = conditions.find((one) => textAt(one, 'type') === `${CONDITION_PREFIX}${code}`)
+    return condition ? [[code, textAt(condition, 'message').slice(0, LONGEST_FINDING)] as const] : []
+  })
+  return found.length === 0 ? null : Object.fromEntries(found)
 }
 
 /** Returns the node of a running speaker Pod, or '' for any other Pod. */

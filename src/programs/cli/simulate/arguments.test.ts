@@ -46,7 +46,9 @@ test('--ignore-exclude-lb is given, denied or left to the Nodes', () => {
 
 test('every option is read', () => {
   const line = 'a -o table --speakers n1,n2 --interfaces n1=eth0,eth1 --interfaces n2= --namespace lb --lb-class x,y'
-  const { steps: _, ...options } = parseArguments(...simulateArguments([...words(line), '--ignore-exclude-lb']))
+  const { steps: _, ...options } = parseArguments(
+    ...simulateArguments([...words(line), '--networks=n1=10.0.0.7/8', '--ignore-exclude-lb']),
+  )
   assert.deepEqual(options, {
     output: 'table',
     speakers: ['n1', 'n2'],
@@ -54,6 +56,7 @@ test('every option is read', () => {
       ['n1', new Set(['eth0', 'eth1'])],
       ['n2', new Set()],
     ]),
+    networks: new Map([['n1', [{ family: 'ipv4', first: 0x0a00_0000n, prefixBits: 8 }]]]),
     namespace: 'lb',
     classes: ['x', 'y'],
     ignoreExcludeLabel: true,
@@ -72,6 +75,7 @@ const REFUSED: readonly (readonly [string, string, RegExp])[] = [
   ['a kind that decides nothing', 'a --then --delete Deployment/x/y', /"Deployment" is no kind that decides anything/],
   ['a namespaced object without namespace', 'a --then --delete Service/x', /expected Service\/NAMESPACE\/NAME/],
   ['a Node with a namespace', 'a --then --delete Node/x/y', /expected Node\/NAME/],
+  ['a network without a length', 'a --networks n1=10.0.0.1', /^--networks: "10\.0\.0\.1" is no network; expected/],
   ['interfaces of nobody', 'a --interfaces eth0', /^--interfaces eth0: expected NODE=eth0,eth1/],
 ]
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the arguments of `simulate` mean, step by step. */
 import { keyOf } from '../../../lib/object.ts'
+import { type Cidr, parseCidr } from '../../../lib/prefix.ts'
 import { METALLB_KINDS } from '../../../manifests/schema.ts'
 import { byCommas } from '../../flags/flag.ts'
 import { readFlags, type Values } from '../../flags/read-flags.ts'
@@ -19,6 +20,7 @@ export type SimulateArguments = Readonly<{
   /** Null: every Node has a running speaker. */
   speakers: readonly string[] | null
   interfaces: ReadonlyMap<string, ReadonlySet<string>>
+  networks: ReadonlyMap<string, readonly Cidr[]>
   namespace: string
   classes: readonly string[]
   /** Null: not given, so the Nodes decide. */
@@ -39,7 +41,8 @@ export function parseArguments(values: Values<typeof SIMULATE_FLAGS>, args: read
     steps,
     output: values.output,
     speakers: values.speakers,
-    interfaces: readInterfaces(values.interfaces),
+    interfaces: byNode('--interfaces', values.interfaces, 'eth0,eth1'),
+    networks: readNetworks(values.networks),
     namespace: values.namespace,
     classes: values['lb-class'],
     ignoreExcludeLabel: values['ignore-exclude-lb'],
@@ -76,13 +79,24 @@ function readDeletion(text: string): Deletion {
   return { key: keyOf(kind, namespace, name), text }
 }
 
-function readInterfaces(texts: readonly string[]): Map<string, ReadonlySet<string>> {
-  const interfaces = new Map<string, ReadonlySet<string>>()
+/** Reads the values of a flag of the form `NODE=a,b`. A node may be named several times. */
+function byNode(flag: string, texts: readonly string[], example: string): ReadonlyMap<string, ReadonlySet<string>> {
+  const words = new Map<string, ReadonlySet<string>>()
   for (const text of texts) {
     const equals = text.indexOf('=')
-    if (equals < 1) throw usage(`--interfaces ${text}: expected NODE=eth0,eth1`)
+    if (equals < 1) throw usage(`${flag} ${text}: expected NODE=${example}`)
     const node = text.slice(0, equals)
-    interfaces.set(node, new Set([...(interfaces.get(node) ?? []), ...byCommas(text.slice(equals + 1))]))
+    words.set(node, new Set([...(words.get(node) ?? []), ...byCommas(text.slice(equals + 1))]))
   }
-  return interfaces
+  return words
+}
+
+function readNetworks(texts: readonly string[]): ReadonlyMap<string, readonly Cidr[]> {
+  const example = '192.0.2.0/24,2001:db8::/64'
+  const read = (word: string): Cidr => {
+    const network = parseCidr(word)
+    if (!network) throw usage(`--networks: "${word}" is no network; expected NODE=${example}`)
+    return network
+  }
+  return new Map([...byNode('--networks', texts, example)].map(([node, words]) => [node, [...words].map(read)]))
 }

@@ -18,7 +18,12 @@ export const SIMULATE_FLAGS = {
   speakers: optionalWordList({
     help: 'nodes whose speaker is alive, by commas; without it: all Nodes, and without any Node: node-1',
   }),
-  interfaces: texts({ help: 'interfaces that a node has, such as NODE=eth0,eth1; without it: every one' }),
+  interfaces: texts({
+    help: 'interfaces with a carrier that a node has, such as NODE=eth0,eth1; without it: every one',
+  }),
+  networks: texts({
+    help: 'networks in which a node has an address, such as NODE=192.0.2.0/24; without it: every one',
+  }),
   namespace: text({ help: 'where metallb.io objects count', initial: 'metallb-system', env: 'METALLB_NAMESPACE' }),
   'lb-class': wordList({
     help: 'loadBalancerClasses to handle, by commas; without it: none, and all under metallb.io/',

@@ -10,6 +10,7 @@ import { type Composition, composeModel, NOTHING } from '../../../model/compose.
 import { drainedNodes, ignoresExcludeLabel } from '../../../model/node.ts'
 import type { Held } from '../../../model/reach.ts'
 import { alternatives } from '../../../model/wording.ts'
+import { NodeNetworks } from '../../../plan/networks.ts'
 import type { World } from '../../../plan/world.ts'
 import { obstacleTo } from '../../daemon/held-back.ts'
 import { usage } from '../exit.ts'
@@ -35,7 +36,7 @@ export type SimulationStep = Readonly<{ objects: ManifestObjects; deletions: rea
 
 export type Settings = Pick<
   SimulateArguments,
-  'namespace' | 'classes' | 'speakers' | 'interfaces' | 'ignoreExcludeLabel'
+  'namespace' | 'classes' | 'speakers' | 'interfaces' | 'networks' | 'ignoreExcludeLabel'
 >
 
 /** Services of type LoadBalancer, by namespace and name, and what becomes of each. */
@@ -125,6 +126,7 @@ function sceneOf(cluster: Cluster, { model, assignment, settings }: Decided): Sc
     model,
     speakers: new Set(speakers),
     interfaces,
+    networks: new NodeNetworks(settings.networks),
     ignoreExcludeLabel: ignoresExcludeLabel(settings.ignoreExcludeLabel, model.nodes),
     drained: drainedNodes(model.nodes),
   }
@@ -176,7 +178,7 @@ function sortKey({ object, field, code, message, file = '', line = 0 }: Problem)
 }
 
 /** An unknown name would silently change the result, so it is refused. */
-function requireNodes({ speakers, interfaces }: Settings, nodes: ReadonlySet<string>): void {
+function requireNodes({ speakers, interfaces, networks }: Settings, nodes: ReadonlySet<string>): void {
   const refuse = (flag: string, names: Iterable<string>): void => {
     for (const name of names) {
       if (!nodes.has(name))
@@ -185,4 +187,5 @@ function requireNodes({ speakers, interfaces }: Settings, nodes: ReadonlySet<str
   }
   refuse('--speakers', speakers ?? [])
   refuse('--interfaces', interfaces.keys())
+  refuse('--networks', networks.keys())
 }

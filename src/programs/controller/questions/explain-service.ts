@@ -15,11 +15,12 @@ import { list } from '../../../model/wording.ts'
 import { planBgp } from '../../../plan/bgp.ts'
 import { clusterRouteOf } from '../../../plan/clusters.ts'
 import { holdingOf } from '../../../plan/eligibility.ts'
-import { planL2 } from '../../../plan/l2.ts'
+import { electL2, planL2 } from '../../../plan/l2.ts'
 import type { Silence } from '../../../plan/silence.ts'
 import { isIntended } from '../../../plan/unannounced.ts'
 import type { World } from '../../../plan/world.ts'
 import type { ServiceEntry } from '../services.ts'
+import type { RunningSpeakers } from '../speaker-survey.ts'
 import type { Explanation, Sources } from './explain.ts'
 import type { ExplainStep, Fact } from './explain-document.ts'
 import { Rehearsal, worldOf } from './rehearsal.ts'
@@ -60,7 +61,7 @@ export async function explainService(entry: ServiceEntry, { view, cluster, histo
       ...(isMember(service) ? [clustersStep(service, model, shared?.[0])] : []),
       ...(model ? [poolStep(service, model, await rehearsal.ledgerOf(model))] : []),
       ...(model && service.ingress.length > 0
-        ? nodeSteps(service, { endpoints, world: worldOf(model, speakers), row, sessions: sessions ?? [] })
+        ? nodeSteps(service, { endpoints, world: worldOf(model, speakers), row, speakers, sessions: sessions ?? [] })
         : []),
     ],
     history: decisionsAbout(service.key, history),
@@ -183,19 +184,48 @@ type Around = Readonly<{
   endpoints: readonly Endpoint[]
   world: World
   row: ServiceRow
+  speakers: RunningSpeakers | null
   sessions: readonly SessionRow[]
 }>
 
-function nodeSteps(service: Service, { endpoints, world, row, sessions }: Around): readonly ExplainStep[] {
+/**
+ * Only speakers know carriers, networks and health checks. So if a later node of the election says that it answers, the
+ * nodes before it were passed over. Returns the fact about each of these.
+ */
+function passedOverNodes(service: Service, { endpoints, world, row, speakers }: Around): ReadonlyMap<string, Fact> {
+  const answering = new Set(row.announcers?.flatMap(({ node, protocol }) => (protocol === 'layer2' ? [node] : [])))
+  const { order } = electL2(service, endpoints, world)
+  const place = order.findIndex((node) => answering.has(node))
+  return new Map(
+    order.slice(0, Math.max(place, 0)).map((node) => {
+      const why =
+        reportOf(node, speakers) || '; its speaker may be down, or lack a carrier, a network or a health check'
+      return [node, fact(false, `comes first in the election, but ${order[place]} answers${why}`, node)]
+    }),
+  )
+}
+
+/** What the speaker of a node reports about its interfaces, as the end of a sentence; '' if it reports nothing. */
+function reportOf(node: string, speakers: RunningSpeakers | null): string {
+  const findings = Object.values(speakers?.get(node)?.links ?? {})
+  return findings.length === 0 ? '' : `; its speaker reports: ${findings.join('; ')}`
+}
+
+function nodeSteps(service: Service, around: Around): readonly ExplainStep[] {
+  const { endpoints, world, row, speakers, sessions } = around
   const { model } = world
   const nodes = [...model.nodes.keys()].toSorted().slice(0, MOST_NODES)
   const says = (protocol: 'layer2' | 'bgp', node: string) => {
     return row.announcers?.some((one) => one.node === node && one.protocol === protocol) ?? null
   }
+  const passed = passedOverNodes(service, around)
+  const remaining = { ...world, speakers: world.speakers.difference(passed) }
   const layer2 = nodes.map((node): Fact => {
-    const plan = planL2(service, endpoints, { world, node })
-    if (!plan.announce) return fact(plan.owner === undefined && isAmiss(plan) ? false : null, plan.message, node)
-    return announcing(node, 'answer ARP and NDP requests', says('layer2', node))
+    const plan = planL2(service, endpoints, { world: remaining, node })
+    const isWrong = !plan.announce && plan.owner === undefined && isAmiss(plan)
+    if (!plan.announce) return passed.get(node) ?? fact(isWrong ? false : null, plan.message, node)
+    const should = announcing(node, 'answer ARP and NDP requests', says('layer2', node))
+    return should.holds === false ? { ...should, text: should.text + reportOf(node, speakers) } : should
   })
   const bgp = nodes.map((node): Fact => {
     const plan = planBgp(service, endpoints, { world, node })

@@ -5,7 +5,8 @@ import { bgp, core, l2, node, pool } from '../../../../test/model/objects.ts'
 import { MemoryObjects } from '../../../../test/sim/memory-objects.ts'
 import { systemClock } from '../../../lib/clock.ts'
 import { createLog } from '../../../lib/log.ts'
-import { Controller } from '../controller.ts'
+import { Controller, type ControllerView } from '../controller.ts'
+import type { LinkFindings } from '../speaker-survey.ts'
 import { NO_CLUSTER } from './cluster-reader.ts'
 import { explain } from './explain.ts'
 import type { ExplainDocument } from './explain-document.ts'
@@ -25,7 +26,7 @@ const OBJECTS = [
 async function asked(
   kind: string,
   name: string,
-  { objects = OBJECTS, cluster = NO_CLUSTER } = {},
+  { objects = OBJECTS, cluster = NO_CLUSTER, announcers = null as ReturnType<ControllerView['announcers']> } = {},
 ): Promise<ExplainDocument> {
   const api = new MemoryObjects()
   api.apply(...objects)
@@ -33,7 +34,11 @@ async function asked(
   const common = { namespace: 'metallb-system', classes: [], fillDefaults: true, clock: systemClock }
   const controller = new Controller({ source: client, sink: client, log: createLog('none'), ...common })
   await controller.start()
-  const sources = { view: controller.view, cluster, history: { mentioning: () => [] } }
+  const sources = {
+    view: { ...controller.view, announcers: () => announcers },
+    cluster,
+    history: { mentioning: () => [] },
+  }
   const document = await explain(sources, { kind, name, nowMs: 0 })
   await controller.stop()
   return document
@@ -126,3 +131,65 @@ test('a cordoned node whose speaker runs with --drain-on-cordon is not the one t
     assert.deepEqual(factsOf(await asked('service', 'shop/a', { objects, cluster })).at(-1), ['Layer 2', facts])
   }
 })
+
+const NO_CARRIER = 'there is no carrier on eth1'
+const OFF = { spec: { taints: [{ key: 'node.kubernetes.io/out-of-service' }] } }
+/** Name, node-1 (which comes first for the address), what its speaker reports, the node that answers, and the facts. */
+const PASSED_OVER: [string, object, LinkFindings, string | null, string[]][] = [
+  [
+    'has no carrier',
+    {},
+    { noCarrier: NO_CARRIER },
+    'node-2',
+    [
+      `false node-1: comes first in the election, but node-2 answers; its speaker reports: ${NO_CARRIER}`,
+      'true node-2: should answer ARP and NDP requests, and its speaker says that it does',
+    ],
+  ],
+  [
+    'has not said yet why it does not answer',
+    {},
+    {},
+    'node-2',
+    [
+      'false node-1: comes first in the election, but node-2 answers; its speaker may be down, or lack a carrier, a network or a health check',
+      'true node-2: should answer ARP and NDP requests, and its speaker says that it does',
+    ],
+  ],
+  [
+    'has no carrier, and no other node answers',
+    {},
+    { noCarrier: NO_CARRIER },
+    null,
+    [
+      `false node-1: should answer ARP and NDP requests, but its speaker does not say that it does; its speaker reports: ${NO_CARRIER}`,
+      'null node-2: node node-1 answers for 192.0.2.1',
+    ],
+  ],
+  [
+    'is out of service',
+    { ...OFF, status: { conditions: [{ type: 'Ready', status: 'False' }] } },
+    {},
+    'node-2',
+    [
+      'null node-1: node node-2 answers for 192.0.2.1; node-1 is not ready and has the taint node.kubernetes.io/out-of-service',
+      'true node-2: should answer ARP and NDP requests, and its speaker says that it does',
+    ],
+  ],
+]
+for (const [name, first, links, answering, facts] of PASSED_OVER) {
+  test(`the first node of the election ${name}`, async () => {
+    const nodes = [core('Node', 'node-1', first, { namespace: '' }), node('node-2')]
+    const objects = [...OBJECTS.filter(({ kind }) => kind !== 'Node'), ...nodes]
+    const speakers = new Map([
+      ['node-1', { drainsOnCordon: false, links }],
+      ['node-2', { drainsOnCordon: false, links: {} }],
+    ])
+    const cluster = { ...NO_CLUSTER, speakers: () => Promise.resolve(speakers) }
+    const announcers = new Map([['shop/a', answering ? [{ node: answering, protocol: 'layer2' as const }] : []]])
+    assert.deepEqual(factsOf(await asked('service', 'shop/a', { objects, cluster, announcers })).at(-1), [
+      'Layer 2',
+      facts,
+    ])
+  })
+}

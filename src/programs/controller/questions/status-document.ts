@@ -60,6 +60,8 @@ export type NodeRow = Readonly<{
   drained: string | null
   /** Condition NetworkUnavailable. */
   networkUnavailable: boolean
+  /** Present if the node is not ready and has the taint out-of-service. */
+  outOfService?: true
   /** The internal addresses of the node. */
   addresses: readonly string[]
   /** Number of Services that it answers for on Layer 2, and that it sends routes for. */

@@ -117,6 +117,7 @@ export function nodeRows(
       leaving,
       drained: drain ?? (isDrained(node, drainsOf(node, speakers)) ? 'cordoned' : null),
       networkUnavailable,
+      ...(node.outOfService && { outOfService: true }),
       addresses: addresses.map(formatIp),
       announces: announcers && { layer2, bgp: own.length - layer2 },
     }
@@ -131,6 +132,7 @@ export function obstaclesOf(row: NodeRow): readonly string[] {
   const { ready, speaker, networkUnavailable, excluded, leaving, drained } = row
   return [
     ...(ready ? [] : ['is lost: Kubernetes does not hear from it']),
+    ...(row.outOfService ? ['is out of service, so it answers for no address on Layer 2'] : []),
     ...(speaker === false ? ['has no running speaker'] : []),
     ...(networkUnavailable ? ['has the condition NetworkUnavailable'] : []),
     ...(excluded ? ['carries the label node.kubernetes.io/exclude-from-external-load-balancers'] : []),

@@ -57,6 +57,19 @@ const FAR = pool('far', ['203.0.113.0/28'])
 type Case = readonly [string, Partial<NodeScene>, readonly KubeObject[], Readonly<Record<string, RegExp>>]
 const CASES: readonly Case[] = [
   ['nothing', {}, [LAN, l2('lan')], {}],
+  [
+    'no carrier in the network of a pool',
+    { links: [{ ...ETH0, carrier: false }, ETH1] },
+    [LAN, l2('lan')],
+    { noCarrier: /^there is no carrier on eth0, so clients of pool lan do not reach this node; check the cable/ },
+  ],
+  [
+    'no carrier on the named interface',
+    { links: [ETH0, { ...ETH1, carrier: false }] },
+    [LAN, l2('lan', { interfaces: ['eth1'] })],
+    { noCarrier: /^there is no carrier on eth1,/ },
+  ],
+  ['no carrier where no client is', { links: [ETH0, { ...ETH1, carrier: false }] }, [LAN, l2('lan')], {}],
   ['no ring', { ring: null }, [], {}],
   [
     'a speaker that cannot be reached',

@@ -1,0 +1,9 @@
+// SPDX-License-Identifier: Apache-2.0
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { runScript } from './failover-sandbox.ts'
+
+test('speakers beside keepalived, and with a second cable (beside-cases.ts, in a sandbox)', async (context) => {
+  const said = await runScript([join(import.meta.dirname, 'beside-cases.ts')])
+  for (const figure of said.match(/taken over after .*/g) ?? []) context.diagnostic(figure)
+})
