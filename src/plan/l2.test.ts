@@ -38,7 +38,9 @@ const drained = (...names: string[]) => ({ drained: new Set(names) })
 /** No node has it. */
 const withoutEth1 = { interfaces: new Map(NODES.map((name) => [name, new Set(['eth0'])])) }
 const onEth1 = l2Ad(NODES, { interfaces: ['eth1', 'eth2'] })
-const unplugged = (...names: string[]) => ({ unplugged: new Map(names.map((name) => [name, new Set(['eth1'])])) })
+const unplugged = (...names: string[]) => ({
+  unplugged: new Map(names.map((name) => [name, new Set(['eth1', 'eth2'])])),
+})
 const networks = (given: Readonly<Record<string, string>>) => {
   const all = Object.entries(given).map(
     ([name, texts]) => [name, texts.split(' ').flatMap((text) => parseCidr(text) ?? [])] as const,
@@ -130,7 +132,7 @@ const SILENT: [string, Case, SilenceReason, RegExp][] = [
     'our interface has no carrier',
     { sketch: { l2: [onEth1] }, fields: unplugged('node-b') },
     'notOwner',
-    /node-a answers.*; node-b has no carrier on eth1$/,
+    /node-a answers.*; node-b has no carrier on eth1 and eth2$/,
   ],
   [
     'no node has a carrier, and ours would answer',

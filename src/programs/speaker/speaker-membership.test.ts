@@ -312,3 +312,31 @@ test('who leads is told for every address', async () => {
   assert.deepEqual([...speaker.view.members()], ['iris1', 'iris2'])
   await speaker.stop()
 })
+
+test('what a node answered for is planned before the rest when its interfaces change, too', async () => {
+  const { api, speaker, started, planned, meet, joined } = await rig()
+  for (let last = 2; last <= 9; last++) api.apply(slice(`web-${last}`), service(`web-${last}`, `10.20.30.${last}`))
+  joined()
+  await started
+  await meet('iris1', lacking('iris2'))
+  const theirs = [...speaker.view.leaders()].flatMap((one) => (one.leader === 'iris2' ? [one.service] : []))
+  planned.length = 0
+  await meet('iris1', { name: 'iris2', metadata: { ...BARE, unplugged: new Set(['eth1']) } })
+  assert.deepEqual(new Set(planned.slice(0, theirs.length)), new Set(theirs))
+  await speaker.stop()
+})
+
+test('a speaker that is silent after a pause at its start does not say that it announces before it answers', async () => {
+  const reread = Promise.withResolvers<void>()
+  const { speaker, started, notes, reflex, meet, joined } = await rig(WORLD, { refresh: () => reread.promise })
+  await meet('iris1')
+  reflex.wakeAfter(6000)
+  joined()
+  await started
+  await settle()
+  assert.equal(notes.at(-1), 'resync')
+  reread.resolve()
+  await settle()
+  assert.equal(notes.at(-1), 'announces, owns 1')
+  await speaker.stop()
+})
