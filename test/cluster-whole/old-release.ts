@@ -1,23 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
 /** MetalLB's release as the stand-in chart leaves it (old-release/), and what its Pods need. */
-import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs'
+import { copyFileSync, globSync, mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { run } from '../../lab/command.ts'
 import { packImage } from '../../lab/whole-cluster/images.ts'
 
 export const OLD_CHART = join(import.meta.dirname, 'old-release')
 
-/** Builds an image of Debian's bgpd and a shell. Resolves to its archive. */
+/** Builds an image of Debian's bgpd, vtysh and a shell. Resolves to its archive. */
 export async function frrImage(directory: string): Promise<string> {
   const root = join(directory, 'image-frr')
-  const programs = ['/bin/sh', '/bin/cat', '/usr/lib/frr/bgpd']
+  const programs = ['/bin/sh', '/bin/cat', '/bin/sleep', '/usr/bin/vtysh', '/usr/lib/frr/bgpd']
   const libraries = (await run(['ldd', ...programs])).matchAll(/(\/\S+) \(0x/g).map(([, path = '']) => path)
-  for (const path of new Set([...programs, ...libraries])) {
+  const [permit = ''] = globSync('/lib/*/security/pam_permit.so') // Debian's vtysh asks PAM
+  for (const path of new Set([...programs, ...libraries, permit])) {
     const place = join(root, path)
     mkdirSync(dirname(place), { recursive: true })
     copyFileSync(path, place)
   }
-  for (const folder of ['run', 'tmp', 'var/tmp/frr', 'etc/frr']) mkdirSync(join(root, folder), { recursive: true })
+  for (const folder of ['run', 'var/run/frr', 'etc/pam.d', 'tmp', 'var/tmp/frr', 'etc/frr'])
+    mkdirSync(join(root, folder), { recursive: true })
+  writeFileSync(join(root, 'etc/frr/vtysh.conf'), '')
+  writeFileSync(join(root, 'etc/pam.d/frr'), `auth required ${permit}\naccount required ${permit}\n`)
   writeFileSync(join(root, 'etc/passwd'), 'root:x:0:0::/:\nfrr:x:100:100::/:\n')
   writeFileSync(join(root, 'etc/group'), 'root:x:0:\nfrr:x:100:\nfrrvty:x:101:\n')
   return packImage(root, 'localhost/metallb-lab/frr:1', '/usr/lib/frr/bgpd')

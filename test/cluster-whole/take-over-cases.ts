@@ -18,12 +18,14 @@ import {
   FAR,
   FAR_SERVICE,
   giveOldObjects,
+  handBack,
   helm,
   isRolledOut,
   NEAR,
   nodePortUrl,
   oldChart,
   openTakeOverScene,
+  proxied,
   routed,
   type TakeOverScene,
 } from './take-over-scene.ts'
@@ -50,6 +52,7 @@ before(async () => {
   owned = await belongings()
   assert.deepEqual(owned.addresses, [NEAR, FAR])
   await answererOf(scene, NEAR)
+  await proxied(scene)
   await routed(scene, 3)
 })
 
@@ -125,15 +128,11 @@ async function watched(context: TestContext, what: string, work: () => Promise<v
   return fewest
 }
 
-async function upgrade(chart: string): Promise<void> {
-  await helm(scene, HELM, 'upgrade', 'metallb', chart, '--wait', '--timeout', '120s')
-  await rolledOut()
-}
-
 for (const [at, old] of VERSIONS.entries()) {
   test(`MetalLB ${old} is taken over by helm upgrade`, async (context) => {
     const ways = await watched(context, `from ${old}`, async () => {
-      await upgrade(CHART)
+      await helm(scene, HELM, 'upgrade', 'metallb', CHART, '--wait', '--timeout', '120s')
+      await rolledOut()
       await seen(scene, { path: `${SYSTEM}/daemonsets`, name: 'metallb-frr-k8s' }, (one) => !one, 'the old FRR is gone')
       await routed(scene, 3)
     })
@@ -144,12 +143,14 @@ for (const [at, old] of VERSIONS.entries()) {
   const next = VERSIONS[at + 1]
   if (next === undefined) continue
   test(`MetalLB ${next} takes over again`, async (context) => {
+    let said = ''
     const ways = await watched(context, `back to ${next}`, async () => {
-      await upgrade(oldChart(scene, next))
+      said = await handBack(scene, HELM, next)
+      await rolledOut()
       await routed(scene, 3)
     })
-    // MetalLB replaces the next speaker without a look at the sessions of the last one.
-    assert.ok(ways >= 1, 'a router has no way left')
+    assert.ok(ways >= 2, 'one node at a time is without its routes')
+    assert.equal(said.match(/^node-\d: its FRR has sent routes to 2 of 2 routers$/gm)?.length, 3, said)
     assert.partialDeepStrictEqual(await belongings(), owned)
   })
 }
@@ -172,7 +173,7 @@ test('the next upgrade removes what is left of the old FRR, and nothing removes 
   await helm(scene, HELM, 'upgrade', 'metallb', CHART)
   assert.doesNotMatch(await names(leftOvers), /frr-k8s/)
   // Some versions of Helm cannot go back to a release with objects that a newer one keeps (docs/guides/switch-from-metallb.md).
-  await helm(scene, HELM, 'rollback', 'metallb', '1')
+  await helm(scene, HELM, 'rollback', 'metallb', '1', '--force-conflicts')
   assert.partialDeepStrictEqual((await belongings()).addresses, owned.addresses)
   await helm(scene, HELM, 'upgrade', 'metallb', CHART)
   await helm(scene, HELM, 'uninstall', 'metallb')

@@ -2,8 +2,9 @@
 /** A whole cluster with two routers, a release of MetalLB's, and clients that come by either way. */
 import assert from 'node:assert/strict'
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { stringify } from 'yaml'
+import type { ApiServer } from '../../lab/cluster/api-server.ts'
 import { fieldAt } from '../../lab/cluster/field.ts'
 import { run } from '../../lab/command.ts'
 import type { Host, HostPlan } from '../../lab/host.ts'
@@ -21,14 +22,13 @@ import { frrImage, OLD_CHART } from './old-release.ts'
 import { BIRD_EXTRA, routerHost } from './router-hosts.ts'
 import { Ways } from './ways.ts'
 
+const ROOT = join(import.meta.dirname, '../..')
 /** One address for each way. */
 export const NEAR = '192.168.1.240'
 export const FAR = '198.51.100.1'
 const ROUTERS = ['192.168.1.1', '192.168.1.2']
 const RANGE = '198.51.100.0/24'
-const { version: OURS }: { version: string } = JSON.parse(
-  readFileSync(join(import.meta.dirname, '../../package.json'), 'utf8'),
-)
+const { version: OURS }: { version: string } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'))
 
 export type TakeOverScene = Scene &
   Readonly<{
@@ -116,6 +116,16 @@ export async function routed({ routers }: TakeOverScene, count: number): Promise
   )
 }
 
+/** Resolves when kube-proxy knows both addresses on each node. A connection that comes earlier is never answered. */
+export async function proxied({ nodes }: Scene): Promise<void> {
+  for (const { name, host } of nodes) {
+    for (const ip of [NEAR, FAR]) {
+      const isAnswered = async () => ((await host.fetch(`http://${ip}/`, 500)).ok ? true : undefined)
+      await until(isAnswered, () => `${name} is to pass on connections to ${ip}`, PATIENCE_MS)
+    }
+  }
+}
+
 /** The same page by way of a node's own address, for which no speaker is needed. */
 export async function nodePortUrl(scene: Scene): Promise<string> {
   const port = await kubectl(scene, 'get', 'service', 'web', '-o', 'jsonpath={.spec.ports[0].nodePort}')
@@ -175,19 +185,45 @@ export async function giveOldObjects(scene: Scene): Promise<void> {
   await applyAll(scene, [{ apiVersion: 'v1', kind: 'ConfigMap', metadata, data: { 'objects.yaml': text } }])
 }
 
-/** Helm as an administrator types it, in the namespace of the release. */
-export async function helm(scene: Scene, program: string, ...args: readonly string[]): Promise<string> {
-  const home = join(scene.directory, 'helm')
-  const env = ['CACHE', 'CONFIG', 'DATA'].map((name) => `HELM_${name}_HOME=${home}`)
-  const place = ['--kubeconfig', scene.server.kubeconfig, '--namespace', 'metallb-system']
-  return await run(['env', ...env, program, ...place, ...args])
+/** Where Helm and kubectl find their cluster, and a folder for their files. */
+export type Admin = Readonly<{ server: ApiServer; directory: string }>
+
+/** Runs a command as an administrator types it, who has Helm, kubectl and our plugin. */
+async function typed({ server, directory }: Admin, helmPath: string, command: readonly string[]): Promise<string> {
+  const homes = ['CACHE', 'CONFIG', 'DATA'].map((name) => `HELM_${name}_HOME=${join(directory, 'helm')}`)
+  const path = [dirname(helmPath), dirname(server.kubectl), join(ROOT, 'bin'), process.env['PATH']].join(':')
+  return await run(['env', ...homes, `KUBECONFIG=${server.kubeconfig}`, `PATH=${path}`, ...command])
+}
+
+/** Helm in the namespace of the release. */
+export async function helm(admin: Admin, program: string, ...args: readonly string[]): Promise<string> {
+  return await typed(admin, program, ['helm', '--namespace', 'metallb-system', ...args])
+}
+
+/** The guide's command for the way back, to the stand-in of this version. A release without values has `null`. */
+export async function handBack(admin: Admin, program: string, version: string): Promise<string> {
+  const guide = readFileSync(join(ROOT, 'docs/guides/switch-from-metallb.md'), 'utf8')
+  const [command] = /^kubectl metallb hand-back .* -f .*$/m.exec(guide) ?? []
+  assert(command, 'the guide has no command for the way back')
+  const values = join(admin.directory, 'old-values.yaml')
+  writeFileSync(values, 'null\n')
+  const own: Record<string, string> = {
+    'metallb/metallb': oldChart(admin, version),
+    OLD: version,
+    'old-values.yaml': values,
+  }
+  return await typed(
+    admin,
+    program,
+    command.split(' ').map((word) => own[word] ?? word),
+  )
 }
 
 /**
  * The chart of an old release. Its settings are its defaults, because Helm hands the values that a user gives on to the
  * next chart.
  */
-export function oldChart({ directory }: Scene, version: string): string {
+export function oldChart({ directory }: Admin, version: string): string {
   const folder = join(directory, `metallb-${version}`)
   cpSync(OLD_CHART, folder, { recursive: true })
   const values = { version, tag: `v${OURS}`, routes: [`${FAR}/32`], routers: ROUTERS }

@@ -11,7 +11,10 @@ app.kubernetes.io/instance: metallb
 app.kubernetes.io/managed-by: Helm
 {{- end }}
 
-{{/* The container with all BGP sessions of a node. FRR does not listen, and is killed with its Pod. */}}
+{{/*
+The container with all BGP sessions of a node. FRR does not listen, and is killed with its Pod. It gets its configuration
+3 s late, because MetalLB collects changes for so long. Its Pod is ready without a session.
+*/}}
 {{- define "frr" -}}
 - name: frr
   image: localhost/metallb-lab/frr:1
@@ -35,12 +38,16 @@ app.kubernetes.io/managed-by: Helm
         network {{ . }}
       {{- end }}
       END
-      exec /usr/lib/frr/bgpd -f /run/bgpd.conf -i /run/bgpd.pid --vty_socket /run -z /run/zserv.api -P 0 -p 0 -n -Z -S --log stdout
+      {{- if semverCompare ">=0.16.0" .Values.version }}
+      until [ -e /shared/configured ]; do sleep 0.2; done
+      {{- end }}
+      sleep 3
+      exec /usr/lib/frr/bgpd -f /run/bgpd.conf -i /run/bgpd.pid -z /run/zserv.api -P 0 -p 0 -n -Z -S --log stdout
 {{- end }}
 
 {{/*
-A container that ends when the FRRConfiguration of its node is there. MetalLB's speakers write it when they start (POST),
-and FRR has no router to connect to without it (GET). Takes the method and the context.
+A container that waits until the FRRConfiguration of its node is there. MetalLB's speakers write it when they start (POST),
+and FRR has no router to connect to without it (GET). Takes the method, what to do afterwards, and the context.
 */}}
 {{- define "frrConfiguration" -}}
 - name: frr-configuration
@@ -54,7 +61,7 @@ and FRR has no router to connect to without it (GET). Takes the method and the c
     - --input-type=module
     - --eval
     - |
-      import { readFileSync } from 'node:fs'
+      import { readFileSync, writeFileSync } from 'node:fs'
       import { setTimeout } from 'node:timers/promises'
       const { NODE, KUBERNETES_SERVICE_HOST: host } = process.env
       const authorization = `Bearer ${readFileSync('/var/run/secrets/kubernetes.io/serviceaccount/token')}`
@@ -67,5 +74,6 @@ and FRR has no router to connect to without it (GET). Takes the method and the c
         POST: () => fetch(url, { method: 'POST', headers, body }),
       }
       const status = () => ask.{{ first . }}().then((answer) => answer.status, () => 0)
-      while (![200, 201, 409].includes(await status())) await setTimeout(200)
+      while (![200, 201, 409].includes(await status())) await setTimeout(500)
+      {{ index . 1 }}
 {{- end }}

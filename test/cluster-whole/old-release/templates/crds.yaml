@@ -18,7 +18,7 @@
 {{- if eq $plural "bgppeers" }}{{ $versions = list "v1beta1" "v1beta2" }}{{ end }}
 {{- if eq $plural "addresspools" }}{{ $versions = list "v1alpha1" "v1beta1" }}{{ end }}
 ---
-{{ include "crd" (dict "group" "metallb.io" "plural" $plural "kind" (first $what) "versions" $versions) }}
+{{ include "crd" (dict "group" "metallb.io" "plural" $plural "kind" (first $what) "version" $.Values.version "versions" $versions) }}
 {{- end }}
 {{- end }}
 {{- if semverCompare ">=0.16.0" .Values.version }}
@@ -41,7 +41,11 @@ spec:
     strategy: Webhook
     webhook:
       conversionReviewVersions: [v1beta1, v1beta2]
-      clientConfig: {service: {name: metallb-webhook-service, namespace: metallb-system, path: /convert}}
+      clientConfig:
+        service: {name: metallb-webhook-service, namespace: metallb-system, path: /convert}
+        {{- if semverCompare "<0.15.0" .version }}{{/* a placeholder, which the controller replaces and then owns */}}
+        caBundle: {{ (genCA "placeholder" 1).Cert | b64enc }}
+        {{- end }}
   {{- end }}
   versions:
     {{- range $version := .versions }}

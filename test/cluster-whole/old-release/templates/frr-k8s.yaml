@@ -17,9 +17,14 @@ spec:
       terminationGracePeriodSeconds: 0
       hostNetwork: true
       initContainers:
-        {{- include "frrConfiguration" (list "GET" .) | nindent 8 }}
+        # The real Pod copies files and starts several programs: 20 to 60 s on a busy machine.
+        - {name: slow-start, image: "localhost/metallb-lab/frr:1", command: [sleep, "20"]}
       containers:
+        {{- include "frrConfiguration" (list "GET" "writeFileSync('/shared/configured', ''); await setTimeout(2 ** 30)" .) | nindent 8 }}
+          volumeMounts: [{name: shared, mountPath: /shared}]
         {{- include "frr" . | nindent 8 }}
+          volumeMounts: [{name: shared, mountPath: /shared}]
+      volumes: [{name: shared, emptyDir: {}}]
 ---
 apiVersion: apps/v1
 kind: Deployment

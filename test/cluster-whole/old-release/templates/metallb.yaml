@@ -35,17 +35,17 @@ metadata:
 spec:
   selector:
     matchLabels: {{ include "selector" (list "metallb" "speaker") | nindent 6 }}
-  updateStrategy: {type: RollingUpdate}
+  updateStrategy: {type: {{ ((.Values.speaker).updateStrategy).type | default "RollingUpdate" }}}
   template:
     metadata:
       labels: {{ include "selector" (list "metallb" "speaker") | nindent 8 }}
     spec:
       serviceAccountName: metallb-speaker
-      terminationGracePeriodSeconds: 0
+      terminationGracePeriodSeconds: 2
       hostNetwork: true
       {{- if $hasFrrK8s }}
       initContainers:
-        {{- include "frrConfiguration" (list "POST" .) | nindent 8 }}
+        {{- include "frrConfiguration" (list "POST" "" .) | nindent 8 }}
       {{- end }}
       containers:
         # A plain member of the ring, without the watch of ours. It reads files, which know no BGPPeer.
@@ -59,9 +59,11 @@ spec:
             - name: METALLB_ML_BIND_ADDR
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
             - {name: METALLB_ML_SECRET_KEY_PATH, value: /etc/ml_secret_key}
-            # MetalLB's speaker ends at once when it is told to, and does not leave the ring.
+            {{- if semverCompare "<0.14.0" .Values.version }}
+            # MetalLB's speakers leave the ring when they are told to end. This one is killed before, as on a busy node.
             - {name: NODE_OPTIONS, value: "--import=data:text/javascript,process.on('SIGTERM',()=>process.reallyExit(1))"}
-          readinessProbe: {httpGet: {path: /readyz, port: 17472, host: 127.0.0.1}, initialDelaySeconds: 10}
+            {{- end }}
+          readinessProbe: {httpGet: {path: /readyz, port: 17472, host: 127.0.0.1}, initialDelaySeconds: 2, periodSeconds: 1}
           securityContext: {capabilities: {drop: [ALL], add: [NET_RAW]}}
           volumeMounts:
             - {name: memberlist, mountPath: /etc/ml_secret_key}

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Values that people wrote for MetalLB's chart: Helm renders ours with them, and a real API server accepts the result. */
+/**
+ * Helm and a real API server, without Pods: values that people wrote for MetalLB's chart, the notes, and the way back to
+ * MetalLB's chart.
+ */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
@@ -8,9 +11,11 @@ import { after, before, test } from 'node:test'
 import { parse, parseAllDocuments } from 'yaml'
 import type { Manifest } from '../../lab/cluster/api-client.ts'
 import { type ApiServer, startApiServer } from '../../lab/cluster/api-server.ts'
+import { scratchDirectory } from '../../lab/cluster/scratch.ts'
 import { fieldAt, fieldsOf } from '../../src/lib/unchecked.ts'
-import { CHART, helm, render } from '../../tools/chart.ts'
+import { CHART, helm, helmProgram, render } from '../../tools/chart.ts'
 import { renderParent } from '../build/parent-chart.ts'
+import { handBack, oldChart } from '../cluster-whole/take-over-scene.ts'
 
 type File = Readonly<{ source: string; values: object; parent?: true; noticed?: readonly string[] }>
 const { files }: { files: readonly File[] } = parse(
@@ -60,23 +65,42 @@ for (const { source, values, parent, noticed = [] } of files) {
     assert.deepEqual(notices.toSorted(), noticed)
     const images = new Set(text.match(/(?<=^ +image: )[^:]+(?=:v0\.1\.)/gm))
     assert.deepEqual(images, new Set(['localhost/metallb-ts/controller', 'localhost/metallb-ts/speaker']))
-    // No value changes the definitions, which the last test installs.
+    // No value changes the definitions, which the next test installs.
     const documents = text.split(/^---$/m).filter((one) => !/^kind: CustomResourceDefinition$/m.test(one))
     const objects = parseAllDocuments(documents.join('---')).flatMap((document): Manifest[] => document.toJS() ?? [])
     apply([...objects, ...objects.flatMap(podsOf)], '--dry-run=server')
   })
 }
 
-test('the notes ask for a pool only after the first installation, and say when metrics change to HTTPS', () => {
-  const place = ['--kubeconfig', server.kubeconfig, '--namespace', 'metallb-system']
-  const notes = (...args: readonly string[]) => helm([...place, ...args]).split(/^NOTES:$/m)[1] ?? ''
+/** Helm's notes. */
+function release(...args: readonly string[]): string {
+  const said = helm(['--kubeconfig', server.kubeconfig, '--namespace', 'metallb-system', ...args])
+  return said.split(/^NOTES:$/m)[1]?.trim() ?? ''
+}
+
+const INSTALLED = /^metallb \S+ is installed in the namespace metallb-system\.$/
+
+test('the notes ask for a pool only where there is none yet, and say when metrics change to HTTPS', () => {
   const plain = ['--set', 'prometheus.metricsPort=7472']
-  assert.match(notes('install', 'metallb', CHART, ...plain), /kind: IPAddressPool/)
-  const upgrade = ['upgrade', 'metallb', CHART, '--dry-run=server', '--reset-values']
-  assert.match(notes(...upgrade, ...plain).trim(), /^metallb \S+ is installed in the namespace metallb-system\.$/)
-  assert.match(notes(...upgrade), /upgrade with --set prometheus\.metricsPort=7472/)
+  assert.match(release('install', 'metallb', CHART, ...plain), /kind: IPAddressPool/)
+  const said = release('upgrade', 'metallb', CHART, '--dry-run=server', '--reset-values')
+  assert.match(said, /upgrade with --set prometheus\.metricsPort=7472/)
+  assert.doesNotMatch(said, /IPAddressPool/)
   const metadata = { name: 'lan', namespace: 'metallb-system' }
-  helm([...place, 'uninstall', 'metallb'])
   apply([{ apiVersion: 'metallb.io/v1beta1', kind: 'IPAddressPool', metadata, spec: { addresses: ['192.0.2.0/24'] } }])
-  assert.match(notes('install', 'metallb', CHART, '--dry-run=server').trim(), /^metallb \S+ is installed [^\n]*$/)
+  assert.match(release('install', 'metallb', CHART, '--dry-run=server', ...plain), INSTALLED)
+})
+
+test('hand-back goes back to 0.14, whose chart sets a caBundle that a controller owns', async () => {
+  const admin = { server, directory: scratchDirectory('hand-back') }
+  const caBundle = readFileSync(server.caFile, 'base64')
+  const patch = JSON.stringify({ spec: { conversion: { webhook: { clientConfig: { caBundle } } } } })
+  kubectl(['patch', 'crd', 'bgppeers.metallb.io', '--field-manager=MetalLB', '--type=merge', '--patch', patch])
+  assert.throws(() => release('upgrade', 'metallb', oldChart(admin, '0.14.9')), /conflict with "MetalLB".*caBundle/s)
+  await handBack(admin, helmProgram(), '0.14.9')
+  const ours = ['--namespace', 'metallb-system', 'get']
+  assert.equal(kubectl([...ours, 'poddisruptionbudgets', '-o', 'name']), '')
+  const strategy = kubectl([...ours, 'daemonset', 'metallb-speaker', '-o', 'jsonpath={.spec.updateStrategy.type}'])
+  assert.equal(strategy, 'RollingUpdate')
+  assert.match(kubectl([...ours, 'ipaddresspools', '-o', 'name']), /\/lan$/m)
 })
