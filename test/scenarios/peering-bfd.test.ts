@@ -50,6 +50,11 @@ const isBack = ({ log, prefixes }: RouterSession) =>
 
 /** Nothing of BFD passes any more; TCP does. */
 const cut = ({ world }: Scene) => world.datagrams.partition([NODE], [TOR])
+/** BFD and BGP: nothing passes any more. */
+const unplug = (all: Scene) => {
+  cut(all)
+  all.world.bgp.network.partition([NODE], [TOR])
+}
 
 test('BFD down: Cease/BFD Down in the detection time, and up again lets it reconnect at once', async () => {
   const all = await watched()
@@ -140,23 +145,27 @@ const GONE: readonly (readonly [string, object, readonly Link[]])[] = [
   ['the link is gone', {}, []],
 ]
 for (const [name, spec, links] of GONE) {
-  test(`${name}: BFD closes the session in the detection time`, async () => {
+  test(`${name}: the session is closed in the detection time`, async () => {
     const all = await watched(spec, 'peerASN' in spec ? { localAsn: OUR_ASN } : {})
     const { world, node } = all
-    cut(all)
+    unplug(all)
     node.links.replace(links)
     await world.until(() => !node.isUp(), DETECT_MS + 50, 'the session is closed')
-    assert.match(node.story.join('\n'), /down tor: BFD: /)
+    assert.match(node.story.join('\n'), name.includes('carrier') ? /down tor: BFD: / : /down tor: .* no longer has/)
     world.datagrams.heal()
+    world.bgp.network.heal()
     node.links.replace([ETH0])
     await world.until(() => node.isUp() && node.bfdStates().join() === 'Up', 60_000, 'both are back')
     await node.stop()
   })
 }
 
-for (const [name, spec, links] of [...GONE, ['the link is made anew', {}, [{ ...ETH0, index: 9 }]]] as const) {
+for (const [name, links] of [
+  ['the carrier is lost', [{ ...ETH0, carrier: false }]],
+  ['the link is made anew', [{ ...ETH0, index: 9 }]],
+] as const) {
   test(`${name} while the router's BFD begins anew: the session is closed in three seconds all the same`, async () => {
-    const all = await watched(spec, 'peerASN' in spec ? { localAsn: OUR_ASN } : {})
+    const all = await watched()
     const { world, node, far } = all
     const up = far.said.at(-1)?.packet
     assert.ok(up)
@@ -281,11 +290,6 @@ async function restarted(all: Scene): Promise<void> {
   await world.pass(DETECT_MS)
 }
 const staleOf = (node: PeeringNode) => [...node.peering.readings.peers()][0]?.session.stale
-/** BFD and BGP: nothing passes any more. */
-const unplug = (all: Scene) => {
-  cut(all)
-  all.world.bgp.network.partition([NODE], [TOR])
-}
 const isBfdUp = (node: PeeringNode) => node.bfdStates().includes('Up')
 
 test('the router restarts gracefully, and BFD with it (C=0): the session that came back stays, and BFD counts again', async () => {

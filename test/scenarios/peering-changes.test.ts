@@ -53,6 +53,32 @@ test('a change to one peer touches that session alone', async () => {
 
 const ELSEWHERE = { ...ETH0, addresses: [] }
 
+test('the node loses its address: a Hard Reset, so that the router keeps no routes to it', async () => {
+  const restart = { gracefulRestart: { restartSeconds: 120 } }
+  const { world, node, tor } = await connected({ enableGracefulRestart: true }, restart)
+  node.links.replace([ELSEWHERE])
+  await world.until(() => tor.log.length > 1, 100, 'the router hears of it')
+  assert.match(tor.log[1] ?? '', /hard reset/)
+  await node.stop()
+})
+
+test('the node loses its address: the router is dialled as soon as there is an address again', async () => {
+  const { world, node, tor } = await connected({ connectTime: '600s' })
+  node.links.replace([{ ...ETH0, addresses: ETH0.addresses.slice(0, 1) }])
+  node.links.replace([{ ...ETH0, name: 'br0', index: 3 }])
+  assert.equal(node.isUp(), true, 'another address has gone, and ours has only moved')
+  world.bgp.network.partition([NODE], [TOR])
+  node.links.replace([ELSEWHERE])
+  await world.pass(20_000)
+  world.bgp.network.heal()
+  tor.session.stop({ kind: 'drain', text: '' })
+  tor.session.start()
+  assert.equal(node.isUp(), false)
+  node.links.replace([ETH0])
+  await world.until(() => node.ups() === 2, 1000, 'the session is back')
+  await node.stop()
+})
+
 test('sourceAddress: a node without it does not dial and has no series; it dials when the address comes', async () => {
   const world = new PeeringWorld(torPeer({ sourceAddress: NODE }))
   const tor = (await world.router(TOR)).of(NODE)
@@ -66,8 +92,7 @@ test('sourceAddress: a node without it does not dial and has no series; it dials
   assert.equal(node.sockets.dials.at(-1)?.from, NODE)
   node.links.replace([ELSEWHERE])
   await world.pass(1000)
-  assert.deepEqual(tor.log, ['up'], 'a session that there is stays while something comes through')
-  tor.session.stop({ kind: 'drain', text: '' })
+  assert.equal(node.story.at(-1), `down tor: this node no longer has the address ${NODE}`)
   await world.pass(60_000)
   assert.equal(node.sockets.dials.length, 1, 'and is not dialled again')
   assert.match(node.metrics.render(), /^metallb_bgp_session_up\{peer="10\.0\.0\.1:179"\} 0$/m)
@@ -92,9 +117,6 @@ test('who has the sourceAddress of no peer announces nothing, and says so; with 
   await world.until(() => tor.prefixes.includes(PREFIX), 10_000, 'the router has the route')
   assert.deepEqual(announced(node), [['tor'], ['serviceAnnounced']])
   node.links.replace([ELSEWHERE])
-  await world.pass(1000)
-  assert.deepEqual(announced(node), [['tor'], ['serviceAnnounced']], 'a session that there is goes on')
-  tor.session.stop({ kind: 'drain', text: '' })
   await world.pass(1000)
   assert.deepEqual(announced(node), ['none', ['serviceAnnounced', 'serviceWithdrawn']])
   await node.stop()

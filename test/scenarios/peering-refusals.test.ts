@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Routers that refuse our OPEN: what the next one offers, when, and what people are told. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { REFUSING_MS, REMEMBERED_MS } from '../../src/bgp/offer.ts'
+import type { ByteStream } from '../../src/lib/sockets.ts'
+import { sessionStates } from '../../src/programs/speaker/status/session-state.ts'
+import { fourOctetAs, type Habits, IPV4, IPV6, playRouter, REFRESH, RESTART, refusing } from '../bgp/odd-router.ts'
+import { NODE, PeeringNode, PeeringWorld, THEIR_ASN, TOR, torPeer } from './peering-world.ts'
+
+/** The codes of the capabilities at each step, for a BGPPeer of both families. */
+const [ALL, LESS, BASIC, BARE] = ['1 1 2 6 64 65 73', '1 1 2 65', '1 1 65', '']
+const MODERN = [IPV4, IPV6, REFRESH, RESTART, fourOctetAs(THEIR_ASN)]
+const RESTARTING = { gracefulRestart: { enabled: true } }
+const always = (answer: string) => () => answer
+const takesNone = (answer: string): Partial<Habits> => ({
+  capabilities: [],
+  refuses: (capabilities) => (capabilities.length > 0 ? answer : undefined),
+})
+
+async function scene(first: Partial<Habits>, spec: object = {}) {
+  const world = new PeeringWorld(torPeer({ dualStackAddressFamily: true, ...spec }))
+  const opens: string[] = []
+  const streams: ByteStream[] = []
+  const router = { habits: first, ups: 0, hangUp: () => streams.at(-1)?.destroy() }
+  const onStream = (stream: ByteStream): void => {
+    streams.push(stream)
+    playRouter(stream, { asn: THEIR_ASN, holdS: 0, capabilities: MODERN, ...router.habits }, (heard) => {
+      if (heard.type === 'open') opens.push(heard.codes.join(' '))
+      if (heard.type === 'up') router.ups++
+    })
+  }
+  const peers = new Map([[NODE, {}]])
+  await world.bgp.peers
+    .host([TOR])
+    .listen({ local: { address: TOR, port: 179 }, peers, onStream, onFault: assert.fail })
+  const node = await new PeeringNode(world).start()
+  /** In steps of a second, which is faster than `until`. Resolves to the time that it took. */
+  const up = async (times: number, limitMs: number): Promise<number> => {
+    let ms = 0
+    for (; node.ups() < times || router.ups < times; ms += 1000) {
+      assert.ok(ms < limitMs, `no session within ${limitMs} ms, after ${opens.join(', ')}`)
+      await world.clock.advance(1000)
+    }
+    return ms
+  }
+  const message = () => [...sessionStates(node.peering.readings).values()][0]?.message
+  const warnings = () => node.events().filter((event) => event === 'sessionLimited').length
+  return { world, node, router, opens, up, message, warnings }
+}
+
+const SOON: readonly (readonly [string, Partial<Habits>, readonly string[]])[] = [
+  ['2/0 for the hostname', { refuses: refusing(73, '0200') }, [ALL, LESS]],
+  ['2/0 after its own OPEN', { refuses: refusing(73, '0200'), opensFirst: true }, [ALL, LESS]],
+  ['2/4 for extended messages', { refuses: refusing(6, '0204') }, [ALL, LESS]],
+  ['2/7 without data', { refuses: refusing(64, '0207') }, [ALL, LESS]],
+  ['2/7 with what we never offer', { refuses: refusing(73, '02074600') }, [ALL, LESS]],
+  ['a closed connection', { refuses: refusing(73, 'close') }, [ALL, LESS]],
+  ['2/0 for route refresh', { refuses: refusing(2, '0200') }, [ALL, LESS, BASIC]],
+  ['a closed connection for route refresh', { refuses: refusing(2, 'close') }, [ALL, LESS, BASIC]],
+  ['2/7 that names the hostname', { refuses: refusing(73, '020749020000') }, [ALL, '1 1 2 6 64 65']],
+  ['2/7 with the code alone', { refuses: refusing(6, '020706') }, [ALL, '1 1 2 64 65 73']],
+  ['2/7 that names two', { refuses: refusing(65, '020702004104') }, [ALL, '1 1 6 64 73']],
+  [
+    '2/7 that names IPv6',
+    { refuses: (all) => (all.includes(IPV6) ? `0207${IPV6}` : undefined) },
+    [ALL, '1 2 6 64 65 73'],
+  ],
+]
+for (const [name, habits, expected] of SOON) {
+  test(`${name}: the session is up within seconds`, async () => {
+    const { node, opens, up } = await scene(habits)
+    await up(1, 5000)
+    assert.deepEqual(opens, expected)
+    await node.stop()
+  })
+}
+
+for (const [name, habits] of [
+  ['a wrong AS', { refuses: always('0202') }],
+  ['a wrong hold time', { refuses: always('0206') }],
+  ['Cease', { refuses: always('0605') }],
+  ['a connection that is closed after the router’s OPEN', { refuses: always('close'), opensFirst: true }],
+] as const) {
+  test(`${name} changes nothing`, async () => {
+    const { world, node, opens } = await scene(habits)
+    await world.clock.advance(3 * REFUSING_MS)
+    assert.ok(opens.length > 5)
+    assert.deepEqual(new Set(opens), new Set([ALL]))
+    await node.stop()
+  })
+}
+
+for (const answer of ['0204', 'close']) {
+  test(`a router that takes no capabilities (${answer}) gets none after a minute, and the session warns`, async () => {
+    const { node, opens, up, message, warnings } = await scene(takesNone(answer))
+    assert.ok((await up(1, REFUSING_MS + 20_000)) >= REFUSING_MS)
+    assert.deepEqual([opens.slice(0, 3), opens.indexOf(BARE)], [[ALL, LESS, BASIC], opens.length - 1])
+    assert.match(
+      message() ?? '',
+      /left out IPv4, IPv6, route refresh, .*; the session lacks IPv6, which the BGPPeer asks/,
+    )
+    assert.equal(warnings(), 1)
+    await node.stop()
+  })
+}
+
+test('what worked is kept for new sessions for a day, and no session ends to try more', async () => {
+  const { world, node, router, opens, up, message, warnings } = await scene({ refuses: refusing(73, '0200') })
+  await up(1, 5000)
+  assert.equal(message(), 'the router refused our OPEN, so we left out extended message, graceful restart, hostname')
+  router.habits = {}
+  await world.clock.advance(REMEMBERED_MS - 60_000)
+  router.hangUp()
+  await up(2, 5000)
+  world.api.apply(torPeer({ dualStackAddressFamily: true, holdTime: '30s' }))
+  await up(3, 5000)
+  await world.clock.advance(REMEMBERED_MS)
+  assert.deepEqual([opens, node.isUp()], [[ALL, LESS, LESS, LESS], true])
+  router.hangUp()
+  await up(4, 5000)
+  assert.deepEqual([opens.at(-1), message(), warnings()], [ALL, '', 0])
+  await node.stop()
+})
+
+test('a router that restarts, and closes connections for 50 s, gets the OPEN that it had', async () => {
+  const { world, node, router, opens, up } = await scene({})
+  await up(1, 5000)
+  router.habits = { refuses: always('close') }
+  router.hangUp()
+  await world.clock.advance(50_000)
+  router.habits = {}
+  await up(2, 12_000)
+  assert.deepEqual(new Set(opens), new Set([ALL]))
+  await node.stop()
+})
+
+test('whenever a router stops closing connections, the session has what the BGPPeer asks for', async () => {
+  for (const refusals of [1, 2, 3, 10, 11, 12, 13, 14, 15, 16, 17]) {
+    let left = refusals
+    const { node, router, up, warnings } = await scene(
+      { refuses: () => (left-- > 0 ? 'close' : undefined) },
+      RESTARTING,
+    )
+    await up(1, 3 * REFUSING_MS)
+    const [view] = node.peering.readings.peers()
+    assert.deepEqual([view?.session.leftOut, warnings(), router.ups], [[], 0, 1], `after ${refusals} refusals`)
+    await node.stop()
+  }
+})
+
+test('a router that refuses the hostname, and has graceful restart itself, keeps graceful restart', async () => {
+  const { node, opens, up, warnings } = await scene({ refuses: refusing(73, '0200') }, RESTARTING)
+  await up(1, 10_000)
+  assert.deepEqual([opens.at(-1), warnings()], ['1 1 2 64 65', 0])
+  await node.stop()
+})
+
+test('time in which the router cannot be reached does not count as refusals', async () => {
+  const { world, node, opens } = await scene({ refuses: always('0200') })
+  await world.clock.advance(10_000)
+  world.bgp.network.partition([NODE], [TOR])
+  await world.clock.advance(2 * REFUSING_MS)
+  world.bgp.network.heal()
+  await world.clock.advance(REFUSING_MS - 5000)
+  assert.ok(!opens.includes(BARE))
+  await world.clock.advance(2 * REFUSING_MS)
+  assert.equal(opens[opens.indexOf(BARE) + 1], ALL, 'if nothing helps, everything is offered again')
+  await node.stop()
+})
+
+test('a router that simply lacks what the BGPPeer asks for causes a warning, too', async () => {
+  const { node, up, message, warnings } = await scene({ capabilities: [IPV4] }, RESTARTING)
+  await up(1, 5000)
+  assert.match(message() ?? '', /^the session lacks IPv6, graceful restart, which the BGPPeer asks for: /)
+  assert.equal(warnings(), 1)
+  await node.stop()
+})
