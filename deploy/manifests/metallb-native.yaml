@@ -931,7 +931,9 @@ spec:
                   try.
                 type: string
               message:
-                description: Why there is no session, as far as the node knows.
+                description: Why there is no session, as far as the node knows. Of
+                  an established session, the capabilities that were left out for
+                  the router, and what the session lacks.
                 type: string
               node:
                 description: Name of the node.

@@ -5,7 +5,15 @@ import type { Notification } from './codec/message.ts'
 import { CEASE } from './codec/notification.ts'
 import { notificationWords } from './codec/notification-words.ts'
 import { OPEN_SUBCODES } from './codec/open.ts'
-import { ceaseByBfd, ceaseFor, HOLD_EXPIRED, isHardReset, MESSAGE_NAMES, unexpected } from './fsm-notification.ts'
+import {
+  ceaseByAddress,
+  ceaseByBfd,
+  ceaseFor,
+  HOLD_EXPIRED,
+  isHardReset,
+  MESSAGE_NAMES,
+  unexpected,
+} from './fsm-notification.ts'
 import {
   type Action,
   arm,
@@ -20,6 +28,8 @@ import {
   type StopReason,
   send,
 } from './fsm-state.ts'
+import { ownFeatures } from './negotiate.ts'
+import { afterRefusal, mayConcernCapabilities, mostPauseMs } from './offer.ts'
 import { BFD_RETURN_MS, connectRetryMs, idleHoldMs, OPEN_HOLD_MS, TIMERS } from './timing.ts'
 
 /** The timers that stop with the connections; `stale` runs on. */
@@ -31,8 +41,6 @@ export type Ending = Readonly<{
   say: Notification | null
   /** Data that waits to be sent is dropped. */
   abort?: boolean
-  /** The next OPEN has no capabilities. */
-  plain?: boolean
   /** The peer may be restarting: its routes stay in use for a while. */
   keepsRoutes?: boolean
   /** The session is not expected to come back. */
@@ -45,8 +53,8 @@ export function fall(session: Session, ending: Ending): Step {
   const attempts = wasUp ? 0 : session.attempts + 1
   const flaps = wasUp ? session.flaps + 1 : session.flaps
   const [ended, actions] = end(session, ending)
-  const next: Session = { ...ended, attempts, flaps, plain: ending.plain ?? false }
-  return [next, [...actions, arm('idleHold', idleHoldMs(attempts + flaps))]]
+  const pauseMs = Math.min(idleHoldMs(attempts + flaps), mostPauseMs(session.offer, attempts))
+  return [{ ...ended, attempts, flaps }, [...actions, arm('idleHold', pauseMs)]]
 }
 
 /** Ends the session until it is started again. */
@@ -54,7 +62,7 @@ export function onStop(session: Session, reason: StopReason): Step {
   const say = session.call === null ? null : ceaseFor(session, reason)
   const why = reason.text === '' ? STOPPED[reason.kind] : `${STOPPED[reason.kind]}: ${reason.text}`
   const [ended, actions] = end(session, { why, say, isFinal: true })
-  return [{ ...ended, enabled: false, plain: false, attempts: 0, flaps: 0 }, actions]
+  return [{ ...ended, enabled: false, attempts: 0, flaps: 0 }, actions]
 }
 
 const STOPPED: Readonly<Record<StopReason['kind'], string>> = {
@@ -78,6 +86,11 @@ export function onPeerDown(
   if (!independent && !isBack) return onSilence(session, why)
   const [lost, actions] = lose({ ...session, stale: [] }, why)
   return [lost, [disarm('stale'), ...actions]]
+}
+
+/** This node has lost the address of the connection. The next dial takes the address that the node has then. */
+export function onAddressLost(session: Session, address: string): Step {
+  return fall(session, { why: `this node no longer has the address ${address}`, say: ceaseByAddress(session) })
 }
 
 function lose(session: Session, why: string): Step {
@@ -131,6 +144,8 @@ export function onClosed(session: Session, id: number, why: string): Step {
   const { call, rival, state } = session
   if (id === rival?.id) return [{ ...session, rival: null }, [disarm('rivalHold')]]
   if (id !== call?.id) return [session, []]
+  // Of two connections the peer closes one, whatever it thinks of our OPEN (§6.8).
+  if (state === 'OpenSent' && rival === null) return leaderLost(refused(session, null), why)
   if (state !== 'Established') return leaderLost(session, why)
   return rival === null ? fall(session, { why, say: null, keepsRoutes: true }) : replaced(session, rival, why)
 }
@@ -163,9 +178,10 @@ export function leaderLost(session: Session, why: string, isElsewhere = false): 
 
 /** Waits for the next dial, or for the peer to dial. */
 export function toActive(session: Session): Step {
+  const { attempts, offer } = session
   const { passive, connectMs } = session.config
   if (passive) return begin(session)
-  const waitMs = connectRetryMs(session.attempts, connectMs)
+  const waitMs = connectMs ?? Math.min(connectRetryMs(attempts, null), mostPauseMs(offer, attempts))
   return [{ ...session, state: 'Active', dialling: null }, [arm('connectRetry', waitMs)]]
 }
 
@@ -203,12 +219,14 @@ export function onNotification(session: Session, message: Notification): Step {
   if (isOpening && code === CEASE.code && subcode === CEASE.collision) return leaderLost(session, why, true)
   // The peer waits in Idle. If both sides waited there in turn and rejected each other, they would never connect.
   if (session.state === 'OpenSent' && code === CEASE.code && subcode === CEASE.rejected) return leaderLost(session, why)
+  if (isOpening && mayConcernCapabilities(message)) return fall(refused(session, message), { why, say: null })
   const keepsRoutes = session.negotiated?.notificationRestart === true && !isHardReset(message)
-  return fall(session, { why, say: null, plain: isOpening && wantsPlain(session, message), keepsRoutes })
+  return fall(session, { why, say: null, keepsRoutes })
 }
 
-/** RFC 5492 §3: a peer that refuses capabilities is tried without them, every other time. */
-function wantsPlain({ plain, config }: Session, { code, subcode }: Notification): boolean {
-  const isAboutThem = subcode === OPEN_SUBCODES.parameter || subcode === OPEN_SUBCODES.capability
-  return !plain && code === ERROR_CODES.open && isAboutThem && config.families.includes('ipv4')
+/** Notes that the peer has refused our OPEN with this answer, or without any. */
+function refused(session: Session, answer: Notification | null): Session {
+  const { config, offer, attempts, nowMs } = session
+  const attempt = { ours: ownFeatures(config), answer, attempts: attempts + 1, nowMs }
+  return { ...session, offer: afterRefusal(offer, attempt) }
 }

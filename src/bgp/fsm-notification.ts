@@ -51,6 +51,11 @@ export function ceaseByBfd(session: Session): Notification {
   return lasting(session, CEASE.bfdDown)
 }
 
+/** The same for an address that this node has lost: the routes with that next hop must not stay in use. */
+export function ceaseByAddress(session: Session): Notification {
+  return lasting(session, CEASE.otherChange)
+}
+
 /** RFC 8538 §3.1: a Hard Reset tells the peer not to keep our routes. */
 function lasting({ negotiated, state }: Session, subcode: number, text = ''): Notification {
   if (state !== 'Established' || negotiated?.notificationRestart !== true) {

@@ -17,7 +17,8 @@ import {
   send,
   sendOpen,
 } from './fsm-state.ts'
-import { type Negotiated, negotiate, ownOpen } from './negotiate.ts'
+import { lacksOf, leftOutOf, type Negotiated, negotiate, ownOpen } from './negotiate.ts'
+import { afterShowing, afterSuccess, featuresOf, offerAt } from './offer.ts'
 import { OPEN_HOLD_MS, SETTLED_MS, STALE_ROUTES_MS, sendHoldMs } from './timing.ts'
 
 const KEEPALIVE: Message = { type: 'keepalive' }
@@ -56,7 +57,8 @@ export function onAccepted(session: Session): Step {
 }
 
 /** Sends our OPEN on the first connection. */
-function opened(session: Session, call: Call, actions: readonly Action[]): Step {
+function opened(before: Session, call: Call, actions: readonly Action[]): Step {
+  const session = { ...before, offer: offerAt(before.offer, before.nowMs) }
   return [{ ...session, state: 'OpenSent', call }, [...actions, sendOpen(session, call), arm('hold', OPEN_HOLD_MS)]]
 }
 
@@ -82,6 +84,8 @@ function onOpen(session: Session, call: Call, open: Open): Step {
     return fall(session, { why: outcome.why, say: notification(ERROR_CODES.open, outcome.subcode, outcome.data) })
   }
   const { negotiated } = outcome
+  const again = offerAgain(session, negotiated)
+  if (again) return again
   if (session.rival === null) return confirm(session, call, negotiated)
   if (isWinner(session, { call, other: session.rival }, negotiated)) {
     const [alone, actions] = dropRival(session, collision())
@@ -90,6 +94,20 @@ function onOpen(session: Session, call: Call, open: Open): Step {
   }
   const [next, actions] = leaderLost(session, 'collision')
   return [next, [send(call, collision()), ...actions]]
+}
+
+/**
+ * A peer whose own OPEN has a capability did not refuse us because of it. If the session would lack that capability, the
+ * attempt ends before it becomes a session, and the next OPEN offers more. Null: the attempt goes on.
+ */
+function offerAgain(session: Session, negotiated: Negotiated): Step | null {
+  const { config } = session
+  const [leftOut, theirs] = [leftOutOf(config, negotiated.sent), featuresOf(negotiated.received.capabilities)]
+  const missed = lacksOf(config, negotiated).filter((one) => leftOut.includes(one) && theirs.includes(one))
+  const offer = afterShowing(session.offer, missed)
+  if (offer === null) return null
+  const why = `the peer supports ${missed.join(', ')}, which our OPEN had left out; the next OPEN offers more`
+  return fall({ ...session, offer, attempts: 1 }, { why, say: notification(CEASE.code, CEASE.otherChange) })
 }
 
 function confirm(session: Session, call: Call, negotiated: Negotiated): Step {
@@ -110,6 +128,8 @@ export function onRivalMessage(session: Session, rival: Call, message: Message):
   if (!outcome.ok) return dropRival(session, notification(ERROR_CODES.open, outcome.subcode, outcome.data))
   const { negotiated } = outcome
   if (session.state === 'Established') return onSecondSession(session, rival, negotiated)
+  const again = offerAgain(session, negotiated)
+  if (again) return again
   const { call } = session
   if (call === null || !isWinner(session, { call: rival, other: call }, negotiated)) {
     return dropRival(session, collision())
@@ -152,7 +172,8 @@ function establish(session: Session, call: Call): Step {
   if (negotiated === null) return [session, []]
   const [alone, actions] = dropRival(session, collision())
   const stale = stillStale(session, negotiated)
-  const fresh = { dialling: null, restarting: false, attempts: 0, stale } as const
+  const offer = afterSuccess(session.offer, session.nowMs)
+  const fresh = { dialling: null, restarting: false, attempts: 0, stale, offer } as const
   return [
     { ...alone, ...fresh, state: 'Established', call },
     [

@@ -6,6 +6,7 @@ import { randomOf } from '../../test/fuzz/mutations.ts'
 import type { Message, Open } from './codec/message.ts'
 import { type Action, type Event, initialSession, type Session, step } from './fsm.ts'
 import { type Config, ownOpen } from './negotiate.ts'
+import { FULL_OFFER } from './offer.ts'
 import type { TimerName } from './timing.ts'
 
 const NOTHING = new Uint8Array(0)
@@ -24,7 +25,7 @@ const config: Config = {
 }
 
 const open = (fields: Partial<Config>, restarting: boolean): Open =>
-  ownOpen({ ...config, localAsn: 64_501, ...fields }, { restarting, plain: false })
+  ownOpen({ ...config, localAsn: 64_501, ...fields }, { restarting, offer: FULL_OFFER })
 const notified = (code: number, subcode: number): Message => ({
   type: 'notification',
   code,

@@ -2,6 +2,7 @@
 /** The state of a session, its events and its actions. */
 import type { AddressFamily, Malformed, Message, Notification, RouteRefresh, Update } from './codec/message.ts'
 import { type Config, type Negotiated, ownOpen } from './negotiate.ts'
+import { FULL_OFFER, type Offer } from './offer.ts'
 import { DIAL_MS, type TimerName } from './timing.ts'
 
 /** RFC 4271 §8.2.2. */
@@ -27,8 +28,10 @@ export type Session = Readonly<{
   nextId: number
   /** This program has restarted, and the session has not been Established since (RFC 4724). */
   restarting: boolean
-  /** The next OPEN has no capabilities. */
-  plain: boolean
+  /** What our OPEN leaves out. It does not change while a connection waits for the peer's OPEN. */
+  offer: Offer
+  /** The time of the event at hand, by the monotonic clock. Whoever calls `step` sets it. */
+  nowMs: number
   /** Failed attempts in a row. */
   attempts: number
   /** How often the session was Established and ended before it had settled. */
@@ -65,6 +68,10 @@ export type Event =
   | Readonly<{ type: 'peerDown'; why: string; independent: boolean }>
   /** BFD reports that forwarding to the peer works again: a waiting session stops waiting. */
   | Readonly<{ type: 'peerUp' }>
+  /** This node no longer has the address of the leading connection. */
+  | Readonly<{ type: 'addressLost'; address: string }>
+  /** This node may have an address again: a waiting session stops waiting. */
+  | Readonly<{ type: 'retry' }>
   /** Other intervals. All other settings are in the OPEN and need a new session. */
   | Readonly<{ type: 'configure'; intervals: Intervals }>
   | Readonly<{ type: 'connected'; id: number }>
@@ -97,7 +104,7 @@ export type Action =
 export type Step = [Session, Action[]]
 
 /** A session that has not been started. */
-export function initialSession(config: Config, restarting: boolean): Session {
+export function initialSession(config: Config, restarting: boolean, offer = FULL_OFFER): Session {
   return {
     config,
     state: 'Idle',
@@ -108,7 +115,8 @@ export function initialSession(config: Config, restarting: boolean): Session {
     dialling: null,
     nextId: 1,
     restarting: restarting && config.gracefulRestart !== null,
-    plain: false,
+    offer,
+    nowMs: 0,
     attempts: 0,
     flaps: 0,
     stale: [],

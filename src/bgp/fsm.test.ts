@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import type { Message, Notification, Open, Update } from './codec/message.ts'
 import { type Action, type Call, type Event, initialSession, type Session, type Step, step } from './fsm.ts'
 import { type Config, negotiate, ownOpen } from './negotiate.ts'
+import { FULL_OFFER } from './offer.ts'
 import { TIMERS } from './timing.ts'
 
 const NOTHING = new Uint8Array(0)
@@ -24,7 +25,7 @@ const config: Config = {
   hostname: null,
 }
 const restartable: Config = { ...config, gracefulRestart: { restartSeconds: 120 } }
-const notFresh = { restarting: false, plain: false }
+const notFresh = { restarting: false, offer: FULL_OFFER }
 
 /** The OPEN of a peer with a configuration like ours. */
 const openOf = (fields: Partial<Config> = {}): Open =>
@@ -753,28 +754,6 @@ test('RFC 9003: the text of a drain', () => {
   const sent = step(S.established, stop('drain', 'node goes'))[1].find(({ type }) => type === 'send')
   assert.ok(sent?.type === 'send' && sent.message.type === 'notification')
   assert.equal(sent.message.reason, 'node goes')
-})
-
-test('RFC 5492 §3: a peer that takes no capabilities is tried without them, every other time', () => {
-  const capabilities: number[] = []
-  let session: Session = { ...S.connect, attempts: 0 }
-  for (let attempt = 0; attempt < 4; attempt++) {
-    const id = session.dialling ?? 0
-    const [sent, actions] = step(session, { type: 'connected', id })
-    for (const action of actions) {
-      if (action.type === 'send' && action.message.type === 'open')
-        capabilities.push(action.message.capabilities.length)
-    }
-    session = run(sent, on(id, notified(2, attempt % 2 === 0 ? 4 : 7)), expired('idleHold')).session
-  }
-  assert.deepEqual(capabilities, [6, 0, 6, 0])
-  const up = run({ ...S.openSent, plain: true }, said({ ...openOf(), capabilities: [] }), said(keepalive))
-  assert.deepEqual([...(up.session.negotiated?.dialect.families ?? [])], ['ipv4'])
-})
-
-test('a peer of IPv6 alone is not tried without capabilities', () => {
-  const [next] = step({ ...S.openSent, config: { ...config, families: ['ipv6'] } }, said(notified(2, 4)))
-  assert.equal(next.plain, false)
 })
 
 const isSet = (session: Session): boolean =>

@@ -4,9 +4,9 @@
  * (router IDs), 6608 (unexpected messages), 9384 (BFD) and 9687 (a peer that reads nothing).
  *
  * `step` takes an event and returns the next session and the actions to carry out. It has no socket, timer or clock:
- * session.ts carries out the actions, and negotiate.ts checks OPENs. Until both sides have sent their OPENs there may
- * be two connections, one in each direction: `call` is the leading one, which `state` describes, and `rival` is the
- * other.
+ * session.ts carries out the actions, negotiate.ts checks OPENs, and offer.ts decides what ours leaves out. Until both
+ * sides have sent their OPENs there may be two connections, one in each direction: `call` is the leading one, which
+ * `state` describes, and `rival` is the other.
  *
  * Differences from the RFC: there is no DelayOpen (§8.1.1, optional). A dial that fails, or that a peer in Idle rejects
  * (6/5), leads to Active and not to Idle, so that the peer can connect to us. We wait for the peer's OPEN for one
@@ -16,6 +16,7 @@ import type { Message, Update } from './codec/message.ts'
 import {
   dropRival,
   fall,
+  onAddressLost,
   onClosed,
   onHoldExpired,
   onNotification,
@@ -58,6 +59,10 @@ export function step(session: Session, event: Event): Step {
       return onPeerDown(session, event)
     case 'peerUp':
       return onPeerUp(session)
+    case 'addressLost':
+      return onAddressLost(session, event.address)
+    case 'retry':
+      return hurry(session)
     case 'configure':
       return onConfigure(session, event.intervals)
     case 'connected':

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Capability, Open } from './codec/message.ts'
 import { type Config, negotiate, ownOpen } from './negotiate.ts'
+import { FULL_OFFER } from './offer.ts'
 
 const config: Config = {
   localAsn: 64_500,
@@ -17,7 +18,7 @@ const config: Config = {
   gracefulRestart: null,
   hostname: null,
 }
-const usual = { restarting: false, plain: false }
+const usual = { restarting: false, offer: FULL_OFFER }
 const ipv4: Capability = { type: 'multiprotocol', family: 'ipv4' }
 const ipv6: Capability = { type: 'multiprotocol', family: 'ipv6' }
 const as4 = (asn: number): Capability => ({ type: 'fourOctetAs', asn })
@@ -30,7 +31,10 @@ const theirs: Open = {
 }
 const judge = (own: Partial<Config>, open: Partial<Open>, plain = false) => {
   const whole = { ...config, ...own }
-  return negotiate(whole, ownOpen(whole, { restarting: false, plain }), { ...theirs, ...open })
+  return negotiate(whole, ownOpen(whole, { restarting: false, offer: { ...FULL_OFFER, step: plain ? 3 : 0 } }), {
+    ...theirs,
+    ...open,
+  })
 }
 const agreed = (own: Partial<Config>, open: Partial<Open>, plain = false) => {
   const outcome = judge(own, open, plain)
@@ -177,7 +181,7 @@ test('a hold time of whole seconds, as long as an OPEN can tell it', () => {
 
 test('what we say with everything', () => {
   const all: Config = { ...config, localAsn: 4_200_000_000, extendedNextHop: true, gracefulRestart, hostname: 'node1' }
-  const { asn, capabilities } = ownOpen(all, { restarting: true, plain: false })
+  const { asn, capabilities } = ownOpen(all, { restarting: true, offer: FULL_OFFER })
   assert.equal(asn, 23_456)
   assert.deepEqual(capabilities.slice(3), [
     { type: 'extendedNextHop', family: 'ipv4' },
@@ -198,5 +202,5 @@ test('what we say with everything', () => {
 })
 
 test('RFC 5492 §3: nothing but the old fields', () => {
-  assert.deepEqual(ownOpen(config, { restarting: false, plain: true }).capabilities, [])
+  assert.deepEqual(ownOpen(config, { restarting: false, offer: { ...FULL_OFFER, step: 3 } }).capabilities, [])
 })

@@ -4,6 +4,7 @@ import { AS_TRANS } from './codec/as-path.ts'
 import { PLAIN_MAX_BYTES } from './codec/header.ts'
 import type { AddressFamily, Capability, Dialect, GracefulRestart, Open } from './codec/message.ts'
 import { OPEN_SUBCODES } from './codec/open.ts'
+import { type Feature, featuresOf, leftOutBy, type Offer } from './offer.ts'
 import { keepaliveMs, negotiatedHoldMs } from './timing.ts'
 
 export type Config = Readonly<{
@@ -22,6 +23,8 @@ export type Config = Readonly<{
   /** Never dials; waits for the peer to dial. */
   passive: boolean
   families: readonly AddressFamily[]
+  /** Nobody has asked for these families by name, so a session with only one of them lacks nothing. */
+  isAnyFamilyEnough?: true
   /** IPv4 prefixes may be sent and received with an IPv6 next hop (RFC 8950). */
   extendedNextHop: boolean
   /** We keep forwarding while this program restarts, for at most so long; null: only the peer's restarts count. */
@@ -34,8 +37,8 @@ export type Config = Readonly<{
 export type Circumstances = Readonly<{
   /** This program has restarted, and the session is not back yet (RFC 4724, R bit). */
   restarting: boolean
-  /** The peer refuses capabilities (RFC 5492 §3). */
-  plain: boolean
+  /** What is left out for a peer that refuses capabilities. */
+  offer: Offer
 }>
 
 /** The properties of a session that follow from both OPENs. */
@@ -66,15 +69,42 @@ const MOST_EXTENDED_BYTES = 65_535
 const NOTHING = new Uint8Array(0)
 
 /** Our OPEN. */
-export function ownOpen(config: Config, { restarting, plain }: Circumstances): Open {
+export function ownOpen(config: Config, { restarting, offer }: Circumstances): Open {
   const { localAsn, holdMs, routerId } = config
+  const leftOut = leftOutBy(offer, ownFeatures(config))
+  const isOffered = (one: Capability) => !featuresOf([one]).some((feature) => leftOut.includes(feature))
   return {
     type: 'open',
     asn: localAsn > MOST_2_OCTETS ? AS_TRANS : localAsn,
     holdSeconds: Math.min(Math.floor(holdMs / 1000), MOST_2_OCTETS),
     routerId,
-    capabilities: plain ? [] : ownCapabilities(config, restarting),
+    capabilities: ownCapabilities(config, restarting).filter(isOffered),
   }
+}
+
+/** The features of our full OPEN. */
+export function ownFeatures(config: Config): Feature[] {
+  return featuresOf(ownCapabilities(config, false))
+}
+
+/** The features of our full OPEN that `sent` does not have. */
+export function leftOutOf(config: Config, sent: Open): Feature[] {
+  const offered = featuresOf(sent.capabilities)
+  return ownFeatures(config).filter((feature) => !offered.includes(feature))
+}
+
+/** What the configuration asks for, and the session does not have. */
+export function lacksOf(config: Config, { dialect, peerRestart, sent }: Negotiated): Feature[] {
+  const leftOut = leftOutOf(config, sent)
+  const families = config.families
+    .filter((family) => !dialect.families.has(family))
+    .map((family): Feature => (family === 'ipv4' ? 'IPv4' : 'IPv6'))
+  return [
+    ...families.filter((family) => !config.isAnyFamilyEnough || leftOut.includes(family)),
+    ...leftOut.filter((feature) => feature === 'extended next hop'),
+    ...(config.gracefulRestart !== null && peerRestart === null ? ['graceful restart' as const] : []),
+    ...(config.localAsn > MOST_2_OCTETS && !dialect.fourOctetAs ? ['4-octet AS' as const] : []),
+  ]
 }
 
 function ownCapabilities(config: Config, restarting: boolean): Capability[] {

@@ -46,7 +46,8 @@ export type PeerView = Readonly<{
 }>
 
 export type PeerEvent =
-  | Readonly<{ type: 'up'; peer: string; local: SocketAddress | null }>
+  /** `warning`: the session lacks something that its configuration asks for. */
+  | Readonly<{ type: 'up'; peer: string; local: SocketAddress | null; warning?: string }>
   /** The session was Established. */
   | Readonly<{ type: 'down'; peer: string; why: string }>
   /** The session was not Established; the next attempt follows. */

@@ -76,6 +76,10 @@ class Connection {
     return this.#stream.write(bytes)
   }
 
+  keepSource(): void {
+    this.#stream.keepSource?.()
+  }
+
   /** Whether the peer's kernel has taken data since the last call, or none waits. */
   hasTaken(): boolean {
     const { bufferedBytes } = this.#stream

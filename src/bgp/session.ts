@@ -16,6 +16,7 @@ import {
   step,
 } from './fsm.ts'
 import type { Config, Negotiated } from './negotiate.ts'
+import type { Offer } from './offer.ts'
 import { Connections } from './session-connection.ts'
 import { Counting, type OnMessage } from './session-counters.ts'
 import { jitteredMs, LAST_LOOK_MS, type TimerName } from './timing.ts'
@@ -28,6 +29,8 @@ export type SessionOptions = Readonly<{
   config: Config
   /** This program has restarted, and the peer may have kept our routes (RFC 4724). */
   restarting: boolean
+  /** What an earlier session has learnt about the OPENs that this peer takes. */
+  offer?: Offer | undefined
   /** Dials the peer; rejects with a Fault. */
   connect(): Promise<PeerStream>
   clock: Clock
@@ -63,10 +66,14 @@ export class BgpSession {
     const { config, restarting, clock, random } = options
     this.#options = options
     this.#counting = new Counting(options.onMessage)
-    this.#machine = initialSession(config, restarting)
+    this.#machine = initialSession(config, restarting, options.offer)
     this.#sinceMs = clock.wallMs()
     this.#timers = new SessionTimers({ clock, random, onExpired: (timer) => this.#onExpired(timer) })
     this.#connections = new Connections({ clock, counting: this.#counting, feed: (event) => this.#feed(event) })
+  }
+
+  get offer(): Offer {
+    return this.#machine.offer
   }
 
   start(): void {
@@ -86,6 +93,22 @@ export class BgpSession {
   /** BFD reports that the peer can be reached: a session that waits before dialling dials now. */
   peerUp(): void {
     this.#feed({ type: 'peerUp' })
+  }
+
+  /** This node has lost these addresses. True: the connection had one of them, and has ended. */
+  addressesLost(lost: ReadonlySet<string>): boolean {
+    const connection = this.#connections.at(this.#machine.call)
+    const [address = ''] = connection?.local?.address.split('%') ?? []
+    if (!connection || !lost.has(address)) return false
+    // Without our NOTIFICATION the peer would use the old next hop for the rest of its hold time.
+    connection.keepSource()
+    this.#feed({ type: 'addressLost', address })
+    return true
+  }
+
+  /** A session that waits before dialling dials now. */
+  retry(): void {
+    this.#feed({ type: 'retry' })
   }
 
   /** Applies other intervals. No connection ends. */
@@ -125,7 +148,7 @@ export class BgpSession {
     if (this.#isBusy) return
     this.#isBusy = true
     for (let next = this.#events.shift(); next !== undefined; next = this.#events.shift()) {
-      const [machine, actions] = step(this.#machine, next)
+      const [machine, actions] = step({ ...this.#machine, nowMs: this.#options.clock.monotonicMs() }, next)
       if (machine.state !== this.#machine.state) this.#sinceMs = this.#options.clock.wallMs()
       this.#machine = machine
       this.#connections.speak(machine.call, machine.negotiated)

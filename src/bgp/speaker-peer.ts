@@ -10,12 +10,14 @@ import type { OwnAddresses } from './attributes.ts'
 import type { Update } from './codec/message.ts'
 import type { StopReason } from './fsm.ts'
 import type { Config, Negotiated } from './negotiate.ts'
+import type { Offer } from './offer.ts'
 import { Outlet } from './outlet.ts'
 import type { Dial, OwnAddressesOf, PeerEvent, PeerSetup, PeerView } from './peer-setup.ts'
 import type { Rib } from './rib.ts'
 import { BgpSession, type Send } from './session.ts'
 import type { OnMessage } from './session-counters.ts'
 import { DIAL_LIMIT_MS } from './timing.ts'
+import { limitsText } from './view.ts'
 
 /** What all peers of a speaker share. */
 export type Around = Readonly<{
@@ -49,6 +51,8 @@ export class SpeakerPeer {
   #session: BgpSession
   #live: Live | null = null
   #wasUp = false
+  /** The last connection ended with the address of this node, and no session has come up since. */
+  #needsAddress = false
   #received = { announced: 0, withdrawn: 0 }
   /** The previous session is over: the peer must not see two sessions of ours. */
   #isReady = false
@@ -95,8 +99,9 @@ export class SpeakerPeer {
     const { dial } = setup.reach
     this.#setup = setup
     const isElsewhere = dial !== null && this.#dial !== null && !sameDial(this.#dial, dial)
+    const isSameRouter = dial === null || dial.to.address === this.#dial?.to.address
     this.#dial = dial ?? this.#dial
-    if (isElsewhere || needsNewSession(before.config, setup.config)) return this.#renew()
+    if (isElsewhere || needsNewSession(before.config, setup.config)) return this.#renew(isSameRouter)
     const { keepaliveMs, connectMs, passive } = setup.config
     if (!isDeepStrictEqual(setup.config, before.config)) this.#session.configure({ keepaliveMs, connectMs, passive })
     this.#follow()
@@ -114,8 +119,10 @@ export class SpeakerPeer {
     this.#session.peerUp()
   }
 
-  /** Sends the routes again if our next hops have changed. */
-  lookAtAddresses(): void {
+  /** Ends a connection from one of the `lost` addresses. Else sends the routes again if our next hops have changed. */
+  lookAtAddresses(lost: ReadonlySet<string>): void {
+    if (this.#session.addressesLost(lost)) this.#needsAddress = true
+    if (this.#needsAddress) this.#session.retry()
     const live = this.#live
     if (!live) return
     const own = this.#own(live.local)
@@ -144,12 +151,13 @@ export class SpeakerPeer {
     }
   }
 
-  #open(): BgpSession {
+  #open(offer?: Offer): BgpSession {
     const { clock, random, onMessage } = this.#around
     const { config } = this.#setup
     const restartSeconds = config.gracefulRestart?.restartSeconds ?? 0
     return new BgpSession({
       config,
+      offer,
       restarting: !this.#wasUp && this.#around.isRestarting(restartSeconds),
       clock,
       random,
@@ -181,11 +189,11 @@ export class SpeakerPeer {
   }
 
   /** Replaces the session. The peer must see the old connection end before the new one begins. */
-  #renew(): void {
+  #renew(isSameRouter: boolean): void {
     const old = this.#session
     this.#isReady = false // or the end of the old one would start it again
     old.stop(CHANGED)
-    this.#session = this.#open()
+    this.#session = this.#open(isSameRouter ? old.offer : undefined)
     this.#begin(Promise.all([this.#before, old.gone()]))
   }
 
@@ -208,6 +216,7 @@ export class SpeakerPeer {
     const session = this.#session
     const own = this.#own(local)
     this.#wasUp = true
+    this.#needsAddress = false
     this.#received = { announced: 0, withdrawn: 0 }
     rib.establish(this.key, {
       asn: this.#setup.config.localAsn,
@@ -219,7 +228,8 @@ export class SpeakerPeer {
     const waitingBytes = (): number => session.view().waitingBytes
     this.#live = { outlet: new Outlet({ rib, peer: this.key, clock, send, waitingBytes, onReady: poke }), local, own }
     poke()
-    onEvent({ type: 'up', peer: this.name, local })
+    const view = session.view()
+    onEvent({ type: 'up', peer: this.name, local, ...(view.lacks.length > 0 && { warning: limitsText(view) }) })
   }
 
   #onDown(why: string): void {

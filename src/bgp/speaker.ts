@@ -151,9 +151,9 @@ export class BgpSpeaker {
     this.#loop.poke()
   }
 
-  /** Our addresses may have changed: checks the next hops of all established sessions. */
-  addressesChanged(): void {
-    for (const peer of this.#peers.values()) peer.lookAtAddresses()
+  /** Our addresses may have changed: ends the connections from those that are `lost`, and checks all next hops. */
+  addressesChanged(lost: ReadonlySet<string> = new Set()): void {
+    for (const peer of this.#peers.values()) peer.lookAtAddresses(lost)
   }
 
   /**

@@ -3,7 +3,8 @@
 import type { SocketAddress } from '../lib/sockets.ts'
 import type { AddressFamily, Message, Open } from './codec/message.ts'
 import type { Session, State } from './fsm.ts'
-import { ownOpen } from './negotiate.ts'
+import { lacksOf, leftOutOf, ownOpen } from './negotiate.ts'
+import type { Feature } from './offer.ts'
 import type { TimerName } from './timing.ts'
 
 export type MessageCounts = Record<Message['type'], number>
@@ -39,6 +40,10 @@ export type SessionView = Readonly<{
   /** Our OPEN, as it was or will be sent, and the peer's, if it has arrived. */
   sent: Open
   received: Open | null
+  /** What `sent` leaves out, because the peer has refused an OPEN. */
+  leftOut: readonly Feature[]
+  /** What the configuration asks for, and the session does not have. */
+  lacks: readonly Feature[]
   peerAsn: number | null
   families: readonly AddressFamily[]
   /** As negotiated; 0: no limit, or no KEEPALIVEs. */
@@ -67,12 +72,15 @@ type Surroundings = Pick<
 
 /** A snapshot of the session. */
 export function viewOf(session: Session, around: Surroundings): SessionView {
-  const { state, enabled, call, negotiated, attempts, flaps, stale } = session
+  const { config, state, enabled, call, negotiated, attempts, flaps, stale } = session
+  const sent = negotiated?.sent ?? ownOpen(config, session)
   return {
     state,
     enabled,
     isAccepted: call?.by === 'peer',
-    sent: negotiated?.sent ?? ownOpen(session.config, session),
+    sent,
+    leftOut: leftOutOf(config, sent),
+    lacks: negotiated ? lacksOf(config, negotiated) : [],
     received: negotiated?.received ?? null,
     peerAsn: negotiated?.peerAsn ?? null,
     families: [...(negotiated?.dialect.families ?? [])],
@@ -84,4 +92,13 @@ export function viewOf(session: Session, around: Surroundings): SessionView {
     ...around,
     counters: structuredClone(around.counters),
   }
+}
+
+/** Says what a session was not offered, and what it lacks; '' if neither applies. */
+export function limitsText({ leftOut, lacks }: Pick<SessionView, 'leftOut' | 'lacks'>): string {
+  const advice = 'enable that on the router, or change the BGPPeer'
+  return [
+    ...(leftOut.length === 0 ? [] : [`the router refused our OPEN, so we left out ${leftOut.join(', ')}`]),
+    ...(lacks.length === 0 ? [] : [`the session lacks ${lacks.join(', ')}, which the BGPPeer asks for: ${advice}`]),
+  ].join('; ')
 }

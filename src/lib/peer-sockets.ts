@@ -2,8 +2,13 @@
 /** TCP with the options that routing protocols need. `os/` implements it on Linux, `test/sim/` in memory. */
 import type { ByteStream, SocketAddress } from './sockets.ts'
 
-/** `local` is our address on the connection, if known: a next hop that the peer can reach. */
-export type PeerStream = ByteStream & Readonly<{ local?: SocketAddress }>
+export type PeerStream = ByteStream &
+  Readonly<{
+    /** Our address on the connection, if known: a next hop that the peer can reach. */
+    local?: SocketAddress
+    /** Lets the last bytes go out from `local`, although this machine has lost that address. */
+    keepSource?(): void
+  }>
 
 export type PeerDial = Readonly<{
   /** A link-local address needs its interface (`fe80::1%eth0`), or `device`. */

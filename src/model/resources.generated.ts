@@ -182,7 +182,7 @@ export type BGPSessionStateStatus = Readonly<{
   bgpPeer?: string
   /** Established, if routes are sent; Active, if the node tries to reach the router or waits for it; Idle, if it does not try. */
   bgpStatus?: string
-  /** Why there is no session, as far as the node knows. */
+  /** Why there is no session, as far as the node knows. Of an established session, the capabilities that were left out for the router, and what the session lacks. */
   message?: string
   /** Name of the node. */
   node?: string

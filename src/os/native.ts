@@ -95,6 +95,7 @@ export type Native = Readonly<{
   tcpOpen(version: 4 | 6): number
   tcpPrepare(fd: number, isListening: boolean): number
   tcpSetDevice(fd: number, name: Uint8Array): number
+  tcpKeepSource(fd: number): number
   tcpSetHops(fd: number, ttl: number, minTtl: number): number
   tcpSetKey(fd: number, ip: Uint8Array, prefixBits: number, key: Uint8Array): number
   tcpBind(fd: number, ip: Uint8Array, port: number, scope: Uint8Array): number

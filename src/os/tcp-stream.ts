@@ -3,6 +3,8 @@ import assert from 'node:assert/strict'
 import type { Socket } from 'node:net'
 import { formatIp } from '../lib/ip.ts'
 import type { ByteStream, SocketAddress, StreamListener } from '../lib/sockets.ts'
+import { descriptorOf } from './descriptor.ts'
+import { loadNative } from './native.ts'
 import { networkFault, placeOf } from './network-fault.ts'
 import { parseScoped } from './tcp-options.ts'
 
@@ -66,6 +68,12 @@ export class TcpStream implements ByteStream {
 
   get bufferedBytes(): number {
     return this.#socket.destroyed ? 0 : this.#socket.writableLength
+  }
+
+  /** See `PeerStream`. If the kernel refuses, the other side learns of the end by its own timers. */
+  keepSource(): void {
+    const fd = descriptorOf(this.#socket)
+    if (fd !== null) loadNative().tcpKeepSource(fd)
   }
 
   end(): void {

@@ -47,6 +47,8 @@ const UP: SessionView = {
   sent: OPEN,
   received: THEIRS,
   peerAsn: 64_501,
+  leftOut: [],
+  lacks: [],
   families: ['ipv4'],
   holdMs: 30_000,
   keepaliveMs: 10_000,

@@ -40,6 +40,21 @@ export function decodeCapability(code: number, value: Uint8Array): Capability[] 
   }
 }
 
+/**
+ * The names of the known capabilities in the data of a NOTIFICATION 2/7 (RFC 5492 §5); `multiprotocol` is named by its
+ * family. Values may be missing, as some peers send the code only.
+ */
+export function listedCapabilities(data: Uint8Array): string[] {
+  const names = new Set<string>()
+  for (let at = 0; at < data.length; at += 2 + (data[at + 1] ?? 0)) {
+    const [code, length = 0, high = 0, low = 0, , safi = 0] = data.subarray(at, at + 6)
+    const [name] = Object.entries(CAPABILITY_CODES).find(([, known]) => known === code) ?? []
+    const found = name === 'multiprotocol' && length === 4 ? familyOf((high << 8) | low, safi) : name
+    if (found) names.add(found)
+  }
+  return [...names]
+}
+
 function multiprotocol(afi: number, safi: number): Capability {
   const family = familyOf(afi, safi)
   return family === null ? { type: 'otherFamily', afi, safi } : { type: 'multiprotocol', family }

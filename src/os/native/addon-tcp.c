@@ -218,6 +218,13 @@ static napi_value choose(napi_env env, napi_callback_info info) {
   return addon_number(env, result == 0 ? 0 : -errno);
 }
 
+/* tcpKeepSource(fd): 0 | -errno. The socket may send from an IPv4 address that the machine has lost. Needs CAP_NET_RAW. */
+static napi_value keep_source(napi_env env, napi_callback_info info) {
+  napi_value arguments[1];
+  if (!addon_arguments(env, info, 1, arguments)) return NULL;
+  return addon_number(env, set_number(addon_int32(env, arguments[0]), IPPROTO_IP, IP_TRANSPARENT, 1));
+}
+
 /* tcpClose(fd) */
 static napi_value close_socket(napi_env env, napi_callback_info info) {
   napi_value arguments[1];
@@ -235,5 +242,6 @@ void addon_init_tcp(napi_env env, napi_value exports) {
   addon_export(env, exports, "tcpSyn", saved_syn);
   addon_export(env, exports, "tcpPit", pit_of);
   addon_export(env, exports, "tcpChoose", choose);
+  addon_export(env, exports, "tcpKeepSource", keep_source);
   addon_export(env, exports, "tcpClose", close_socket);
 }

@@ -107,6 +107,8 @@ function capabilityRows(peer: unknown): Fact[] {
   return [
     ['ours', wordsAt(peer, 'capabilities', 'sent')],
     ['the peer’s', wordsAt(peer, 'capabilities', 'received')],
+    ['left out', wordsAt(peer, 'capabilities', 'leftOut')],
+    ['lacking', wordsAt(peer, 'capabilities', 'lacking')],
   ]
 }
 

@@ -1,26 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The table of all peers of a node. */
 import { fieldAt, listAt, textAt } from '../../../lib/unchecked.ts'
-import { type Row, section } from '../../daemon/text-table.ts'
+import { printable, type Row, section } from '../../daemon/text-table.ts'
 import { asOf, isEstablished, neighbourOf, wordAt } from './document.ts'
 import { elapsedSince } from './elapsed.ts'
 
 const HEADS = ['PEER', 'ADDRESS', 'AS', 'STATE', 'FOR', 'ROUTES', 'BFD', 'LAST ERROR']
 const BGP_PORT = '179'
 
-/** Returns the table, and the number of routes that are held back, if any. `nowMs` is from the clock of the daemon. */
+/** Returns the table, the limits of sessions, and how many routes are held back. `nowMs` is by the daemon's clock. */
 export function peersTable(document: unknown, nowMs: number): string {
   const peers = listAt(document, 'peers')
   const title = `BGP PEERS OF ${textAt(document, 'node') || 'THIS NODE'}`
-  const table = section(
-    title,
-    HEADS,
-    peers.map((peer) => rowOf(peer, nowMs)),
-  )
+  const rows = peers.map((peer) => rowOf(peer, nowMs))
+  const table = section(title, HEADS, rows) + peers.map(limitsLine).join('')
   const held = listAt(document, 'held').length
   if (held === 0) return table
   const subject = held === 1 ? '1 route is' : `${held} routes are`
   return `${table}${subject} held back: metallb peers NAME says which, and why.\n`
+}
+
+function limitsLine(peer: unknown): string {
+  const limits = textAt(peer, 'limits')
+  return limits && `${printable(`${textAt(peer, 'name')}: ${limits}.`)}\n`
 }
 
 function rowOf(peer: unknown, nowMs: number): Row {

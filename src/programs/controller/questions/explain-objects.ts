@@ -100,7 +100,12 @@ function replaced(by: readonly string[], what: string): Explanation {
 }
 
 function sessionFact({ node, state, message }: SessionRow): Fact {
-  return { holds: state === 'Established', about: node, text: message === '' ? state : `${state}: ${message}` }
+  const isLimited = state === 'Established' && message !== ''
+  return {
+    holds: isLimited ? null : state === 'Established',
+    about: node,
+    text: message === '' ? state : `${state}: ${message}`,
+  }
 }
 
 /** Whether it may announce, and what it announces. */

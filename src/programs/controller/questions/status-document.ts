@@ -151,7 +151,7 @@ export type SessionRow = Readonly<{
   state: string
   /** `up`, `down`, or `N/A` without BFD. */
   bfd: string
-  /** Why the session is down, as far as the speaker knows; '' if it is up. */
+  /** Why the session is down, as far as the speaker knows. If it is up: what was left out or is lacking, or ''. */
   message: string
 }>
 

@@ -41,6 +41,17 @@ export function hasAddress(ip: Ip, links: readonly Link[]): boolean {
   return links.some(({ addresses, linkLocal }) => linkLocal === text || addresses.some((one) => one.address === text))
 }
 
+/** The addresses that a link had `before`, and none has `now`. */
+export function lostAddresses(before: readonly Link[], now: readonly Link[]): ReadonlySet<string> {
+  return addressesOf(before).difference(addressesOf(now))
+}
+
+function addressesOf(links: readonly Link[]): Set<string> {
+  return new Set(
+    links.flatMap(({ addresses, linkLocal }) => addresses.map((one) => one.address).concat(linkLocal ?? [])),
+  )
+}
+
 /**
  * The next hops of a session from `local` (which may have a scope): that address, the first one of the other family on
  * the same link, and the link-local one if the peer is on the link as well (RFC 2545 §3).

@@ -48,6 +48,7 @@ function configOf(peer: Peer, { node, routerId }: SetupContext): Config {
     connectMs: peer.connectMs,
     passive: peer.passive,
     families,
+    ...(peer.address === null && !peer.dualStackAddressFamily && { isAnyFamilyEnough: true }),
     extendedNextHop: peer.address?.family !== 'ipv4' && families.includes('ipv4'),
     gracefulRestart: gracefulRestart && { restartSeconds: Math.round(gracefulRestart.restartMs / 1000) },
     hostname: node,

@@ -27,7 +27,7 @@ import { farewellFor, leaveFor } from './farewell.ts'
 import { firstSessionsLack } from './first-sessions.ts'
 import { Drain, type DrainState, type Leaving, leavingOf } from './leaving.ts'
 import { NearRouters } from './near-routers.ts'
-import { ownAddresses, routerIdOf } from './own-side.ts'
+import { lostAddresses, ownAddresses, routerIdOf } from './own-side.ts'
 import { PeerBfd } from './peer-bfd.ts'
 import { addressOf, isMoved, renamedPeers } from './peer-places.ts'
 import { peerSetup } from './peer-setups.ts'
@@ -114,9 +114,11 @@ export class Peering implements Routing {
       () => this.#apply(),
     )
     this.#drain = new Drain({ clock, drainMs, onChange: (state) => this.#drainChanged(state) })
+    let known = links.list()
     links.onChange(() => {
       this.#apply()
-      this.#bgp.addressesChanged()
+      this.#bgp.addressesChanged(lostAddresses(known, links.list()))
+      known = links.list()
     })
   }
 

@@ -42,7 +42,10 @@ test('a session that is up, with everything about it', () => {
       keepaliveMs: 10_000,
       leftMs: { hold: 27_500, keepalive: 7500 },
     },
+    limits: '',
     capabilities: {
+      leftOut: [],
+      lacking: [],
       sent: ['multiprotocol ipv4 unicast', 'route refresh', '4-octet AS 4200000000'],
       received: ['multiprotocol ipv4 unicast', 'route refresh', 'hostname tor.example', 'unknown 200'],
     },

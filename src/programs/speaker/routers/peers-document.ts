@@ -6,7 +6,7 @@
 import type { BfdView } from '../../../bfd/sessions.ts'
 import type { PeerView } from '../../../bgp/peer-setup.ts'
 import type { SentRoute } from '../../../bgp/rib.ts'
-import type { LastError, SessionView } from '../../../bgp/view.ts'
+import { type LastError, limitsText, type SessionView } from '../../../bgp/view.ts'
 import { formatIp } from '../../../lib/ip.ts'
 import { formatCidr } from '../../../lib/prefix.ts'
 import type { Fields } from '../../../lib/unchecked.ts'
@@ -56,6 +56,7 @@ function sessionFields({ session, withheld, routes, received }: PeerView): Field
     since: isoOf(sinceMs),
     enabled,
     withheld,
+    limits: limitsText(session),
     local,
     remote,
     dialledBy: remote === null ? null : isAccepted ? 'peer' : 'us',
@@ -90,6 +91,8 @@ function negotiatedFields({ sent, received, families, stale, ...session }: Sessi
     capabilities: {
       sent: sent.capabilities.map(capabilityText),
       received: received === null ? null : received.capabilities.map(capabilityText),
+      leftOut: session.leftOut,
+      lacking: session.lacks,
     },
   }
 }

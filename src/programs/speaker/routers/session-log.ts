@@ -26,6 +26,7 @@ export class SessionLog {
     if (event.type === 'up') {
       this.#said.delete(event.peer)
       this.#log.info('session up', { event: 'sessionUp', ...about })
+      if (event.warning) this.#log.warn(event.warning, { event: 'sessionLimited', ...about })
     } else if (event.type === 'down') {
       this.#said.set(event.peer, event.why)
       this.#log.warn(`session down: ${event.why}`, { event: 'sessionDown', ...about })

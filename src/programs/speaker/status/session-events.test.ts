@@ -25,6 +25,16 @@ function rig() {
   return { clock, events, written, take, uids }
 }
 
+test('a session that lacks something has a Warning beside its event, also if it comes back with less', async () => {
+  const { clock, events, written } = rig()
+  events.up('tor')
+  events.up('tor', 'the session lacks IPv6')
+  await clock.advance(SAY_EVERY_MS)
+  const said = written.map(({ type, reason }) => `${type} ${reason}`)
+  assert.deepEqual(said, ['Normal BGPSessionUp', 'Normal BGPSessionUp', 'Warning BGPSessionLimited'])
+  assert.equal(written.at(-1)?.message, 'node "n" has a BGP session with peer "tor", but the session lacks IPv6')
+})
+
 test('a session that comes up, and one that goes down, are events on the BGPPeer', () => {
   const { events, written } = rig()
   events.up('tor')
@@ -109,7 +119,7 @@ for (const [name, happens, said] of ATTEMPTS) {
     const heard: string[] = []
     const listen = () => heard.push(...take().map((one) => one.replace('tor', String(clock.monotonicMs() / SECOND))))
     for (let second = 0; second < 400; second++) {
-      for (const [, what, why] of happens.filter(([at]) => at === second)) events[what]('tor', why)
+      for (const [, what, why] of happens.filter(([at]) => at === second)) events[what]('tor', what === 'up' ? '' : why)
       listen()
       await clock.advance(SECOND)
       listen()
@@ -186,7 +196,7 @@ for (const [name, happens, said] of STORIES) {
     const heard: string[] = []
     const listen = () => heard.push(...take().map((one) => `${clock.monotonicMs() / SECOND} ${one.split(' ')[1]}`))
     for (let second = 0; second < 300; second++) {
-      for (const [, what] of happens.filter(([at]) => at === second)) events[what]('tor', 'why')
+      for (const [, what] of happens.filter(([at]) => at === second)) events[what]('tor', what === 'up' ? '' : 'why')
       listen()
       await clock.advance(SECOND)
       listen()

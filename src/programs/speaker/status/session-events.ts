@@ -23,7 +23,10 @@ export type SessionEventsOptions = Readonly<{
 
 /** The current state, as an Event that is due from `fromMs` on. `cause` is set if the session was not up. */
 type News = Readonly<
-  { state: 'up' | 'down'; cause?: string; fromMs?: number } & Pick<EventWrite, 'type' | 'reason' | 'message'>
+  { state: 'up' | 'down'; cause?: string; warning?: string | undefined; fromMs?: number } & Pick<
+    EventWrite,
+    'type' | 'reason' | 'message'
+  >
 >
 type Known = {
   /** The last known uid of the BGPPeer. Another uid means another BGPPeer of this name. */
@@ -31,6 +34,8 @@ type Known = {
   now: News
   /** The state that was reported last. */
   told: News['state'] | null
+  /** The warning that was reported with it. */
+  warning?: string | undefined
   /** Causes that were reported since the session was last up, and when the first attempt failed. */
   readonly causes: Set<string>
   failingMs: number | null
@@ -47,10 +52,10 @@ export class SessionEvents {
     this.#options = options
   }
 
-  /** The session with the BGPPeer is Established. */
-  up(peer: string): void {
+  /** The session with the BGPPeer is Established. `warning` says what it lacks, and becomes a second Event. */
+  up(peer: string, warning?: string): void {
     const message = `node "${this.#options.node}" has a BGP session with peer "${peer}"`
-    this.#is(peer, { state: 'up', type: 'Normal', reason: 'BGPSessionUp', message })
+    this.#is(peer, { state: 'up', warning, type: 'Normal', reason: 'BGPSessionUp', message })
   }
 
   /** The session was Established, and is not any more. */
@@ -110,12 +115,16 @@ export class SessionEvents {
         dueMs(known) === Number.POSITIVE_INFINITY && Math.max(saidMs.up, saidMs.down) + SAY_EVERY_MS <= nowMs
       if (isQuiet && now.state === 'down' && uidOf?.(name) === undefined) this.#peers.delete(name) // the BGPPeer is gone
       if (dueMs(known) > nowMs) continue
-      const { state, cause, fromMs: _, ...said } = now
+      const { state, cause, warning, fromMs: _, ...said } = now
       saidMs[state] = nowMs
       known.told = state
+      known.warning = warning
       if (cause !== undefined) causes.add(cause)
       const uid = uidOf?.(name)
-      event({ object: { kind: 'BGPPeer', namespace, name }, ...said, ...(uid === undefined ? {} : { uid }) })
+      const about = { object: { kind: 'BGPPeer', namespace, name }, ...(uid === undefined ? {} : { uid }) }
+      event({ ...about, ...said })
+      if (warning)
+        event({ ...about, type: 'Warning', reason: 'BGPSessionLimited', message: `${said.message}, but ${warning}` })
     }
     this.#wait()
   }
@@ -132,8 +141,8 @@ export class SessionEvents {
 }
 
 /** When an Event about the peer is due, by the monotonic clock; never, if its state was reported. */
-function dueMs({ now, told, causes, saidMs }: Known): number {
+function dueMs({ now, told, warning, causes, saidMs }: Known): number {
   const { state, cause, fromMs = Number.NEGATIVE_INFINITY } = now
-  const isTold = cause === undefined ? state === told : causes.has(cause)
+  const isTold = cause === undefined ? state === told && now.warning === warning : causes.has(cause)
   return isTold ? Number.POSITIVE_INFINITY : Math.max(saidMs[state] + SAY_EVERY_MS, fromMs)
 }

@@ -5,6 +5,7 @@
  */
 import { createHash } from 'node:crypto'
 import { bgpPeerOf, type PeerView } from '../../../bgp/peer-setup.ts'
+import { limitsText } from '../../../bgp/view.ts'
 import { formatIp, type Ip } from '../../../lib/ip.ts'
 import { textAt } from '../../../lib/unchecked.ts'
 import { type PeerReadings, perBgpPeer } from '../routers/peers-readings.ts'
@@ -30,7 +31,7 @@ export function sessionStates({ node, peers, configured, bfd }: PeerReadings): R
       bgpStatus: wordOf(view),
       bfdStatus: peer.bfdProfile === null ? 'N/A' : isUp ? 'up' : 'down',
       bgpPeer: bgpPeerOf(view.name),
-      message: whyDown(view),
+      message: messageOf(view),
     }
     states.set(nameOf(state), state)
   }
@@ -50,8 +51,8 @@ function wordOf({ session, withheld }: PeerView): string {
   return withheld ? 'Idle' : 'Active'
 }
 
-function whyDown({ session, withheld }: PeerView): string {
-  if (session.state === 'Established') return ''
+function messageOf({ session, withheld }: PeerView): string {
+  if (session.state === 'Established') return limitsText(session)
   return withheld?.message ?? session.lastError?.why ?? ''
 }
 

@@ -69,7 +69,8 @@ spec:
                     Idle, if it does not try.
                   type: string
                 message:
-                  description: Why there is no session, as far as the node knows.
+                  description: Why there is no session, as far as the node knows. Of an established session, the
+                    capabilities that were left out for the router, and what the session lacks.
                   type: string
                 node:
                   description: Name of the node.
