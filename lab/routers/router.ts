@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A BGP router that is not ours, in a host of the lab: FRR, BIRD, GoBGP or ExaBGP behind one interface, so that a test
- * can ask all of them the same. What a router says is what it prints itself.
+ * A BGP router that is not ours, in a host of the lab: FRR, BIRD, GoBGP, ExaBGP or OpenBGPD behind one interface, so
+ * that a test can ask all of them the same. What a router says is what it prints itself.
  */
 import type { Host } from '../host.ts'
 
 export type Family = 'ipv4' | 'ipv6'
-export type Kind = 'frr' | 'bird' | 'gobgp' | 'exabgp'
+export type Kind = 'frr' | 'bird' | 'gobgp' | 'exabgp' | 'openbgpd'
 
 /** A neighbour as a router is told of it. Absent: the router's own default. */
 export type NeighborPlan = Readonly<{

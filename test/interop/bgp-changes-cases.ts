@@ -105,7 +105,7 @@ const ENDED_BY: Readonly<Record<'frr' | 'bird' | 'gobgp', (us: string) => readon
 /** RFC 8203: what the other side's operator has to say is in our log. */
 async function operatorEnds(pair: Pair): Promise<void> {
   const { kind } = pair
-  assert(kind !== 'exabgp')
+  assert(kind !== 'exabgp' && kind !== 'openbgpd')
   const [end, begin] = ENDED_BY[kind](pair.us)
   const { upSince } = await pair.complete()
   await pair.says('maintenance', async () => void (await pair.router.command(end)))

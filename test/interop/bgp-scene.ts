@@ -17,6 +17,7 @@ import { Bird } from '../../lab/routers/bird.ts'
 import { Exabgp } from '../../lab/routers/exabgp.ts'
 import { Frr } from '../../lab/routers/frr.ts'
 import { Gobgp } from '../../lab/routers/gobgp.ts'
+import { Openbgpd } from '../../lab/routers/openbgpd.ts'
 import type { Kind, Place, Router } from '../../lab/routers/router.ts'
 import { sandboxDirectory, settleIn } from '../../lab/sandbox.ts'
 import { notObserved } from '../../lab/wait.ts'
@@ -28,7 +29,7 @@ const POLL_MS = 100
 /** Where routers keep their files: in the sandbox's own /run, since some run as users of theirs. */
 const ROUTERS = '/run/routers'
 /** Debian's package of each program. */
-const TOOLS = { vtysh: 'frr', bird: 'bird2', gobgpd: 'gobgpd', gobgp: 'gobgpd', exabgp: 'exabgp' }
+const TOOLS = { vtysh: 'frr', bird: 'bird2', gobgpd: 'gobgpd', gobgp: 'gobgpd', exabgp: 'exabgp', bgpctl: 'openbgpd' }
 
 export type SpeakerPlan = Readonly<{
   flags?: readonly string[]
@@ -164,6 +165,8 @@ function routerOf(kind: Kind, place: Place, beside: readonly ('zebra' | 'bfdd')[
       return new Gobgp(place)
     case 'exabgp':
       return new Exabgp(place)
+    case 'openbgpd':
+      return new Openbgpd(place)
   }
 }
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Sessions that each of the four routers is to have with our speaker: what both are told, and the routes that the router
+ * Sessions that each of the five routers is to have with our speaker: what both are told, and the routes that the router
  * then shows of a Service with the addresses 198.51.100.7 and fd11::7.
  */
 import type { Kind, NeighborPlan, SeenRoute } from '../../lab/routers/router.ts'
@@ -124,7 +124,7 @@ export const ROWS: readonly Row[] = [
   {
     name: 'extended',
     title: 'both families over IPv6, IPv4 with an IPv6 next hop',
-    except: ['exabgp'],
+    except: ['exabgp', 'openbgpd'],
     asn: 64_516,
     peer: ({ theirs6 }) => ({
       myASN: 64_500,
@@ -220,7 +220,7 @@ export const ROWS: readonly Row[] = [
     name: 'far-away',
     title: 'no session with a router that may be hops away, where GTSM wants it on the link',
     // The others accept as if they were near, and go on with the hop limit of a neighbour on the link.
-    except: ['frr', 'bird', 'gobgp'],
+    except: ['frr', 'bird', 'gobgp', 'openbgpd'],
     asn: 64_523,
     peer: ({ theirs4 }) => ({ myASN: 64_500, peerASN: 64_523, peerAddress: theirs4, ttlSecurityHops: 1 }),
     neighbor: () => ({ remoteAs: 64_500 }),

@@ -7,7 +7,7 @@ import { advertisement, node, peer, pool, secret, service } from './bgp-objects.
 import { BgpScene, eventually } from './bgp-scene.ts'
 import { type Ends, type Expected, ROWS, type Row, SECRET } from './bgp-session-rows.ts'
 
-const KINDS: readonly Kind[] = ['frr', 'bird', 'gobgp', 'exabgp']
+const KINDS: readonly Kind[] = ['frr', 'bird', 'gobgp', 'exabgp', 'openbgpd']
 const kind = KINDS.find((name) => name === process.argv[2])
 assert(kind, `the argument is one of ${KINDS.join(', ')}`)
 /** A dial that nobody answers takes 7 s. */
@@ -25,9 +25,11 @@ function endsOf({ name }: Row): Ends {
   return { ours4, second4: SECOND, ours6, theirs4, theirs6 }
 }
 
-/** BIRD gives a route from outside the preference that it would have by default. */
+/** BIRD and OpenBGPD give a route from outside the preference that it would have by default. */
 function asShown(expected: Expected): Expected {
-  return kind === 'bird' && expected.localPref === null ? { ...expected, localPref: 100 } : expected
+  return (kind === 'bird' || kind === 'openbgpd') && expected.localPref === null
+    ? { ...expected, localPref: 100 }
+    : expected
 }
 
 async function startRouter(row: Row): Promise<[string, Router]> {
