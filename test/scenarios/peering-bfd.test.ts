@@ -133,6 +133,34 @@ test('the router hears nothing for a moment, and BGP is back before we miss its 
   await node.stop()
 })
 
+/** BGP has just come up again, and BFD falls silent before its next packet: so it does when FRR replaces its session. */
+async function silentAfterBgp(): Promise<Scene> {
+  const all = await watched()
+  await all.world.pass(2000)
+  cut(all)
+  all.tor.session.stop({ kind: 'drain', text: '' })
+  all.tor.session.start()
+  await all.world.until(() => all.node.ups() === 2, 150, 'BGP is back')
+  return all
+}
+
+test('a cut right after BGP came up is noticed within a second, as TCP gets no answer either', async () => {
+  const all = await silentAfterBgp()
+  unplug(all)
+  await all.world.until(() => !all.node.isUp(), 1000, 'the session is closed')
+  assert.match(all.node.story.at(-1) ?? '', /down tor: BFD: nothing was heard/)
+  await all.node.stop()
+})
+
+test('the same silence of BFD ends nothing while TCP gets answers, and BFD is back in time', async () => {
+  const { world, node } = await silentAfterBgp()
+  await world.pass(1200)
+  world.datagrams.heal()
+  await world.pass(5000)
+  assert.deepEqual([node.isUp(), node.ups(), node.bfdStates()], [true, 2, ['Up']])
+  await node.stop()
+})
+
 const without = (...addresses: readonly string[]) => ({
   ...ETH0,
   addresses: ETH0.addresses.filter(({ address }) => !addresses.includes(address)),
