@@ -52,9 +52,7 @@ export class Openbgpd implements Router {
   async start({ asn, routerId, neighbors, extra = [] }: RouterPlan): Promise<void> {
     const file = join(this.#directory, 'bgpd.conf')
     const own = [`AS ${asn}`, `router-id ${routerId}`, 'fib-update no', 'connect-retry 1', `socket "${this.#socket}"`]
-    // On Linux it sets passwords only on the sockets that `listen on` names.
-    const listens = [...new Set(neighbors.map(({ localAddress }) => `listen on ${localAddress}`))]
-    const lines = [...own, ...listens, ...neighbors.flatMap(neighborLines), 'allow from any', ...extra, '']
+    const lines = [...own, ...neighbors.flatMap(neighborLines), 'allow from any', ...extra, '']
     writeFileSync(file, lines.join('\n'), { mode: 0o600 })
     mkdirSync(HOME, { recursive: true })
     this.#processes.start('bgpd', ['/usr/sbin/bgpd', '-d', '-v', '-f', file])

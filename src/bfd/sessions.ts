@@ -33,6 +33,8 @@ export type BfdSessionsOptions = Readonly<{
    * §4.3).
    */
   onDown(names: readonly string[], why: string, how: Readonly<{ diag: Diag; peerIndependent: boolean }>): void
+  /** The peer may only have restarted BFD. Whoever finds by other means that the path is broken calls `onBroken`. */
+  onDoubt?(name: string, onBroken: () => void): void
 }>
 
 /** Why a packet was ignored: malformed, for none of our sessions, or possibly from a stranger. */
@@ -284,11 +286,14 @@ export class BfdSessions {
   /** A restarted session says nothing about the path if it comes Up soon. `tell` is called if it does not. */
   #doubt(name: string, need: BfdNeed, tell: () => void): void {
     const late = () => {
-      this.#doubts.delete(name)
+      if (this.#doubts.get(name) !== doubt) return
+      this.#settle([name])
       tell()
     }
+    const doubt = { timer: this.#options.clock.after(RESTART_MS, late), need }
     this.#settle([name])
-    this.#doubts.set(name, { timer: this.#options.clock.after(RESTART_MS, late), need })
+    this.#doubts.set(name, doubt)
+    this.#options.onDoubt?.(name, late)
   }
 
   /** A doubt remains if another session leads to the same router. It ends without a session, or with one that is Up. */

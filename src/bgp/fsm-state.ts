@@ -2,7 +2,7 @@
 /** The state of a session, its events and its actions. */
 import type { AddressFamily, Malformed, Message, Notification, RouteRefresh, Update } from './codec/message.ts'
 import { type Config, type Negotiated, ownOpen } from './negotiate.ts'
-import { FULL_OFFER, type Offer } from './offer.ts'
+import { FULL_OFFER, type OpenOffer } from './offer.ts'
 import { DIAL_MS, type TimerName } from './timing.ts'
 
 /** RFC 4271 §8.2.2. */
@@ -29,7 +29,7 @@ export type Session = Readonly<{
   /** This program has restarted, and the session has not been Established since (RFC 4724). */
   restarting: boolean
   /** What our OPEN leaves out. It does not change while a connection waits for the peer's OPEN. */
-  offer: Offer
+  offer: OpenOffer
   /** The time of the event at hand, by the monotonic clock. Whoever calls `step` sets it. */
   nowMs: number
   /** Failed attempts in a row. */

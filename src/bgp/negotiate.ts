@@ -4,7 +4,7 @@ import { AS_TRANS } from './codec/as-path.ts'
 import { PLAIN_MAX_BYTES } from './codec/header.ts'
 import type { AddressFamily, Capability, Dialect, GracefulRestart, Open } from './codec/message.ts'
 import { OPEN_SUBCODES } from './codec/open.ts'
-import { type Feature, featuresOf, leftOutBy, type Offer } from './offer.ts'
+import { type Feature, featuresOf, leftOutBy, type OpenOffer } from './offer.ts'
 import { keepaliveMs, negotiatedHoldMs } from './timing.ts'
 
 export type Config = Readonly<{
@@ -38,7 +38,7 @@ export type Circumstances = Readonly<{
   /** This program has restarted, and the session is not back yet (RFC 4724, R bit). */
   restarting: boolean
   /** What is left out for a peer that refuses capabilities. */
-  offer: Offer
+  offer: OpenOffer
 }>
 
 /** The properties of a session that follow from both OPENs. */

@@ -47,7 +47,7 @@ type Series = Readonly<{
   isNew: boolean
 }>
 
-export type Offer = Readonly<{
+export type OpenOffer = Readonly<{
   /** An index of STEPS. */
   step: number
   /** What the peer has refused by name. */
@@ -59,7 +59,7 @@ export type Offer = Readonly<{
   series: Series | null
 }>
 
-export const FULL_OFFER: Offer = { step: 0, named: [], shown: [], workedMs: null, series: null }
+export const FULL_OFFER: OpenOffer = { step: 0, named: [], shown: [], workedMs: null, series: null }
 
 /** The features of these capabilities, in their order. */
 export function featuresOf(capabilities: readonly Capability[]): Feature[] {
@@ -68,7 +68,7 @@ export function featuresOf(capabilities: readonly Capability[]): Feature[] {
 }
 
 /** Which of our features the offer leaves out. */
-export function leftOutBy({ step, named, shown }: Offer, ours: readonly Feature[]): Feature[] {
+export function leftOutBy({ step, named, shown }: OpenOffer, ours: readonly Feature[]): Feature[] {
   // RFC 4760 §8: an OPEN without families means IPv4, which is of no use to a session of IPv6 alone.
   const hasIpv4 = ours.includes('IPv4')
   const guessed: readonly Feature[] = STEPS[hasIpv4 ? step : Math.min(step, BASIC)] ?? []
@@ -82,7 +82,7 @@ export function mayConcernCapabilities({ code, subcode }: Notification): boolean
   return code === ERROR_CODES.open && (subcode === unspecific || subcode === parameter || subcode === capability)
 }
 
-export type Attempt = Readonly<{
+export type RefusedOpen = Readonly<{
   /** All features of our full OPEN. */
   ours: readonly Feature[]
   /** The peer's answer; null: it closed the connection before its own OPEN. */
@@ -93,7 +93,7 @@ export type Attempt = Readonly<{
 }>
 
 /** The offer after the peer has refused this one. */
-export function afterRefusal(offer: Offer, attempt: Attempt): Offer {
+export function afterRefusal(offer: OpenOffer, attempt: RefusedOpen): OpenOffer {
   const { ours, attempts, nowMs } = attempt
   const between = attempts - 1 - (offer.series?.attempts ?? attempts)
   const goesOn = between >= 0 && between <= MOST_BETWEEN
@@ -103,7 +103,11 @@ export function afterRefusal(offer: Offer, attempt: Attempt): Offer {
   return { ...next, workedMs: isNew ? null : offer.workedMs, series: { ...next.series, attempts, isNew } }
 }
 
-function nextOffer(offer: Offer, series: Series, { ours, answer, nowMs }: Attempt): Offer & { series: Series } {
+function nextOffer(
+  offer: OpenOffer,
+  series: Series,
+  { ours, answer, nowMs }: RefusedOpen,
+): OpenOffer & { series: Series } {
   const same = { ...offer, series }
   const listed = answer?.subcode === OPEN_SUBCODES.capability ? featuresIn(answer.data) : []
   const without = { ...same, named: [...new Set([...offer.named, ...listed])] }
@@ -127,24 +131,24 @@ function featuresIn(data: Uint8Array): Feature[] {
  * The offer for another attempt, if the peer's own OPEN has features that the BGPPeer asks for and that were left out on
  * a guess. Null: there are none, or this was tried before.
  */
-export function afterShowing(offer: Offer, missed: readonly Feature[]): Offer | null {
+export function afterShowing(offer: OpenOffer, missed: readonly Feature[]): OpenOffer | null {
   const news = missed.filter((one) => !offer.named.includes(one) && !offer.shown.includes(one))
   return news.length === 0 ? null : { ...FULL_OFFER, named: offer.named, shown: [...offer.shown, ...news] }
 }
 
 /** The offer after it has led to a session. */
-export function afterSuccess(offer: Offer, nowMs: number): Offer {
+export function afterSuccess(offer: OpenOffer, nowMs: number): OpenOffer {
   return { ...offer, workedMs: offer.workedMs ?? nowMs, series: null }
 }
 
 /** The offer for a new connection: the full one, if a smaller one has been in use for a day. */
-export function offerAt(offer: Offer, nowMs: number): Offer {
+export function offerAt(offer: OpenOffer, nowMs: number): OpenOffer {
   const isSmaller = offer.step > 0 || offer.named.length > 0
   return isSmaller && offer.workedMs !== null && nowMs - offer.workedMs >= REMEMBERED_MS ? FULL_OFFER : offer
 }
 
 /** The longest pause after so many failed attempts, in milliseconds. It is only limited if the last one was refused. */
-export function mostPauseMs({ series }: Offer, attempts: number): number {
+export function mostPauseMs({ series }: OpenOffer, attempts: number): number {
   if (series?.attempts !== attempts) return Number.POSITIVE_INFINITY
   return series.isNew ? NEXT_OFFER_MS : MOST_RETRY_MS
 }

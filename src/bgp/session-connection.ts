@@ -12,6 +12,8 @@ import type { Counting } from './session-counters.ts'
 
 /** The time for a last NOTIFICATION to be sent, and for the peer to close its side. */
 const LINGER_MS = 2000
+/** Longer than a peer may delay its ACK (RFC 1122 §4.2.3.2), and long enough to send a lost segment again. */
+const PROBE_MS = 600
 
 type ConnectionContext = Readonly<{
   clock: Clock
@@ -74,6 +76,14 @@ class Connection {
     this.#writtenBytes += bytes.length
     this.#around.counting.sent(bytes)
     return this.#stream.write(bytes)
+  }
+
+  /** Sends a KEEPALIVE, and calls back if the peer's kernel does not acknowledge it in time. */
+  probe(onUnanswered: () => void): void {
+    this.send({ type: 'keepalive' })
+    this.#around.clock.after(PROBE_MS, () => {
+      if (!this.#isOver && this.#stream.isUnanswered?.() === true) onUnanswered()
+    })
   }
 
   keepSource(): void {

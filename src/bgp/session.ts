@@ -16,7 +16,7 @@ import {
   step,
 } from './fsm.ts'
 import type { Config, Negotiated } from './negotiate.ts'
-import type { Offer } from './offer.ts'
+import type { OpenOffer } from './offer.ts'
 import { Connections } from './session-connection.ts'
 import { Counting, type OnMessage } from './session-counters.ts'
 import { jitteredMs, LAST_LOOK_MS, type TimerName } from './timing.ts'
@@ -30,7 +30,7 @@ export type SessionOptions = Readonly<{
   /** This program has restarted, and the peer may have kept our routes (RFC 4724). */
   restarting: boolean
   /** What an earlier session has learnt about the OPENs that this peer takes. */
-  offer?: Offer | undefined
+  offer?: OpenOffer | undefined
   /** Dials the peer; rejects with a Fault. */
   connect(): Promise<PeerStream>
   clock: Clock
@@ -72,7 +72,7 @@ export class BgpSession {
     this.#connections = new Connections({ clock, counting: this.#counting, feed: (event) => this.#feed(event) })
   }
 
-  get offer(): Offer {
+  get offer(): OpenOffer {
     return this.#machine.offer
   }
 
@@ -104,6 +104,11 @@ export class BgpSession {
     connection.keepSource()
     this.#feed({ type: 'addressLost', address })
     return true
+  }
+
+  /** Calls back if the session is Established, and its TCP connection gets no answers. */
+  probe(onUnanswered: () => void): void {
+    if (this.#machine.state === 'Established') this.#connections.at(this.#machine.call)?.probe(onUnanswered)
   }
 
   /** A session that waits before dialling dials now. */

@@ -10,7 +10,7 @@ import type { OwnAddresses } from './attributes.ts'
 import type { Update } from './codec/message.ts'
 import type { StopReason } from './fsm.ts'
 import type { Config, Negotiated } from './negotiate.ts'
-import type { Offer } from './offer.ts'
+import type { OpenOffer } from './offer.ts'
 import { Outlet } from './outlet.ts'
 import type { Dial, OwnAddressesOf, PeerEvent, PeerSetup, PeerView } from './peer-setup.ts'
 import type { Rib } from './rib.ts'
@@ -115,6 +115,10 @@ export class SpeakerPeer {
     this.#session.peerDown(why, independent)
   }
 
+  probe(onUnanswered: () => void): void {
+    this.#session.probe(onUnanswered)
+  }
+
   peerUp(): void {
     this.#session.peerUp()
   }
@@ -151,7 +155,7 @@ export class SpeakerPeer {
     }
   }
 
-  #open(offer?: Offer): BgpSession {
+  #open(offer?: OpenOffer): BgpSession {
     const { clock, random, onMessage } = this.#around
     const { config } = this.#setup
     const restartSeconds = config.gracefulRestart?.restartSeconds ?? 0

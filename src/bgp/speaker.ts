@@ -169,6 +169,11 @@ export class BgpSpeaker {
     this.#peers.get(name)?.peerUp()
   }
 
+  /** Checks the path to the peer by the TCP connection of its session. Calls back within a second if it is broken. */
+  probe(name: string, onBroken: () => void): void {
+    this.#peers.get(name)?.probe(onBroken)
+  }
+
   /** The current state of all peers. */
   *peers(): Generator<PeerView> {
     for (const peer of this.#peers.values()) yield peer.view()

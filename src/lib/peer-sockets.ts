@@ -8,6 +8,8 @@ export type PeerStream = ByteStream &
     local?: SocketAddress
     /** Lets the last bytes go out from `local`, although this machine has lost that address. */
     keepSource?(): void
+    /** Whether the kernel has had to send data again, and still has no answer. */
+    isUnanswered?(): boolean
   }>
 
 export type PeerDial = Readonly<{

@@ -96,6 +96,7 @@ export type Native = Readonly<{
   tcpPrepare(fd: number, isListening: boolean): number
   tcpSetDevice(fd: number, name: Uint8Array): number
   tcpKeepSource(fd: number): number
+  tcpRetransmits(fd: number): number
   tcpSetHops(fd: number, ttl: number, minTtl: number): number
   tcpSetKey(fd: number, ip: Uint8Array, prefixBits: number, key: Uint8Array): number
   tcpBind(fd: number, ip: Uint8Array, port: number, scope: Uint8Array): number

@@ -76,6 +76,12 @@ export class TcpStream implements ByteStream {
     if (fd !== null) loadNative().tcpKeepSource(fd)
   }
 
+  /** See `PeerStream`. */
+  isUnanswered(): boolean {
+    const fd = descriptorOf(this.#socket)
+    return fd !== null && loadNative().tcpRetransmits(fd) > 0
+  }
+
   end(): void {
     if (!this.#socket.destroyed) this.#socket.end()
   }

@@ -4,11 +4,12 @@
  * session, and until the router's kernel has no route any more. Its argument is a DownPlan; prints Downs.
  */
 import { readFileSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Program } from '../../lab/program.ts'
 import type { Kind, Router } from '../../lab/routers/router.ts'
 import { until } from '../../lab/wait.ts'
 import { bfdProfile, every, nodeAt, OURS, THEIRS, theirs } from '../interop/bfd-objects.ts'
-import { isUp, ourPeers, type Said, saidOf, saidSince } from '../interop/bfd-scene.ts'
+import { isUp, ourPeer, ourPeers, type Said, saidOf, saidSince } from '../interop/bfd-scene.ts'
 import { advertisement, node, peer, pool, service } from '../interop/bgp-objects.ts'
 import { eventually } from '../interop/bgp-scene.ts'
 import { BfdStage } from './bfd-stage.ts'
@@ -69,8 +70,12 @@ function hasRoute(name: string): boolean {
 }
 
 async function isReady(name: string): Promise<true | undefined> {
-  const ours = (await ourPeers('node')).peers.find((one) => one.name === name)
-  return ours && isUp(ours) && hasRoute(name) ? true : undefined
+  const before = await ourPeer('node', name)
+  if (!isUp(before) || !hasRoute(name)) return undefined
+  // Right after BGP is up, silence may mean that the router replaces its BFD session, and takes longer to judge.
+  await sleep(2 * intervalMs)
+  const now = await ourPeer('node', name)
+  return isUp(now) && now.bfd?.counters.controlIn !== before.bfd?.counters.controlIn ? true : undefined
 }
 
 /** How a router is cut off, with the moment right before, and joined again. */

@@ -73,6 +73,22 @@ test('our own address is the one asked for, or the one of the route', async () =
   closeHouse(house)
 })
 
+test('a connection says when its data gets no answer, and when it does again', async () => {
+  const house = await openHouse({ peers: new Map([['127.0.0.0/8', {}]]) }, '127.0.0.1')
+  const stream = await call(house, { address: '127.0.0.1' })
+  assert.equal(stream.isUnanswered(), false)
+  const rule = `tcp dport ${house.listener.local.port} drop`
+  execFileSync('nft', ['-f', '-'], {
+    input: `table ip cut { chain in { type filter hook input priority 0; ${rule}; }; }`,
+  })
+  stream.write(Buffer.from('ping'))
+  await until(() => stream.isUnanswered(), 'a retransmission', LONG_MS)
+  execFileSync('nft', ['delete', 'table', 'ip', 'cut'])
+  await until(() => !stream.isUnanswered(), 'the answer', LONG_MS)
+  stream.destroy()
+  closeHouse(house)
+})
+
 const here = { address: '127.0.0.1', port: 9 }
 const here6 = { address: 'fd00::1', port: 9 }
 const FAULTS: readonly (readonly [string, Parameters<typeof openTcp>[0], string, RegExp])[] = [

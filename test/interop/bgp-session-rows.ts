@@ -195,6 +195,8 @@ export const ROWS: readonly Row[] = [
   {
     name: 'their-key',
     title: 'no session where only the router has a password',
+    // OpenBGPD 7.7, as the lab starts it on Linux, accepts a connection without the password.
+    except: ['openbgpd'],
     asn: 64_520,
     peer: ({ theirs4 }) => ({ myASN: 64_500, peerASN: 64_520, peerAddress: theirs4 }),
     neighbor: () => ({ remoteAs: 64_500, password: 'theirs' }),

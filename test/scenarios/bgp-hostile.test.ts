@@ -186,15 +186,17 @@ test('a flap that ends in something else each time slows down as well', async ()
   assert.ok(peers.length < 60, `${peers.length} sessions in an hour`)
 })
 
-test('a peer that takes no capabilities is spoken to without', async () => {
+test('a peer that takes no capabilities is spoken to without, after a minute', async () => {
   const world = new World()
-  const { near, peers } = await scripted(world, (peer, nth) => {
-    if (nth === 1) peer.say({ type: 'notification', code: 2, subcode: 4, data: new Uint8Array(0), reason: '' })
-    else peer.agree({ ...THEIR_OPEN, capabilities: [] })
+  const { near, peers } = await scripted(world, (peer) => {
+    world.clock.after(100, () => {
+      const [open] = peer.heard
+      if (open?.type === 'open' && open.capabilities.length === 0) peer.agree({ ...THEIR_OPEN, capabilities: [] })
+      else peer.say({ type: 'notification', code: 2, subcode: 4, data: new Uint8Array(0), reason: '' })
+    })
   })
-  await world.until(() => near.isUp, 1000, 'it is up')
-  await world.clock.advance(10)
-  const opens = peers.map(({ heard }) => heard[0])
+  await world.until(() => near.isUp, 75_000, 'it is up')
+  const opens = peers.slice(-2).map(({ heard }) => heard[0])
   assert.deepEqual(
     opens.map((open) => (open?.type === 'open' ? open.capabilities.length > 0 : null)),
     [true, false],

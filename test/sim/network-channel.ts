@@ -46,6 +46,10 @@ export class Channel {
     return this.#waitingBytes
   }
 
+  get isUnanswered(): boolean {
+    return this.#moving && this.#retryMs > 2 * RETRY_MS
+  }
+
   put(segment: Segment): void {
     this.#waiting.push(segment)
     this.#waitingBytes += sizeOf(segment)

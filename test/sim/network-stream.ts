@@ -69,6 +69,10 @@ export class StreamEnd implements ByteStream {
     return this.#closed ? 0 : (this.#out?.waitingBytes ?? 0)
   }
 
+  isUnanswered(): boolean {
+    return this.#out?.isUnanswered ?? false
+  }
+
   end(): void {
     if (this.#hasEnded || this.#closed) return
     this.#hasEnded = true

@@ -225,6 +225,16 @@ static napi_value keep_source(napi_env env, napi_callback_info info) {
   return addon_number(env, set_number(addon_int32(env, arguments[0]), IPPROTO_IP, IP_TRANSPARENT, 1));
 }
 
+/* tcpRetransmits(fd): how often in a row the oldest data was sent again without an answer | -errno */
+static napi_value retransmits(napi_env env, napi_callback_info info) {
+  napi_value arguments[1];
+  if (!addon_arguments(env, info, 1, arguments)) return NULL;
+  struct tcp_info state = {0};
+  socklen_t len = sizeof state;
+  int result = getsockopt(addon_int32(env, arguments[0]), IPPROTO_TCP, TCP_INFO, &state, &len);
+  return addon_number(env, result == 0 ? state.tcpi_retransmits : -errno);
+}
+
 /* tcpClose(fd) */
 static napi_value close_socket(napi_env env, napi_callback_info info) {
   napi_value arguments[1];
@@ -243,5 +253,6 @@ void addon_init_tcp(napi_env env, napi_value exports) {
   addon_export(env, exports, "tcpPit", pit_of);
   addon_export(env, exports, "tcpChoose", choose);
   addon_export(env, exports, "tcpKeepSource", keep_source);
+  addon_export(env, exports, "tcpRetransmits", retransmits);
   addon_export(env, exports, "tcpClose", close_socket);
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { bgp, core, l2, node, pool } from '../../../../test/model/objects.ts'
+import { bgp, core, l2, node, peer, pool } from '../../../../test/model/objects.ts'
 import { MemoryObjects } from '../../../../test/sim/memory-objects.ts'
 import { systemClock } from '../../../lib/clock.ts'
 import { createLog } from '../../../lib/log.ts'
@@ -93,6 +93,15 @@ test('a Service with an address: each node, and whether it announces', async () 
       ],
     ],
   ])
+})
+
+test('a peer: a session that is up says what was left out', async () => {
+  const objects = [...OBJECTS, peer('tor', { myASN: 64_500, peerASN: 64_501, peerAddress: '10.0.0.1' })]
+  const message = 'the router refused our OPEN, so we left out hostname'
+  const row = { node: 'node-1', peer: 'tor', router: '10.0.0.1', vrf: '', state: 'Established', bfd: 'N/A', message }
+  const cluster = { ...NO_CLUSTER, sessions: () => Promise.resolve([row]) }
+  const [sessions] = factsOf(await asked('peer', 'tor', { objects, cluster }))
+  assert.deepEqual(sessions, ['Sessions', [`null node-1: Established: ${message}`]])
 })
 
 test('a Service that several clusters share: who gets the traffic, and why nothing is announced here', async () => {

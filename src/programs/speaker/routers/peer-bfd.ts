@@ -5,8 +5,8 @@ import type { BfdReflex } from '../../../lib/bfd-reflex.ts'
 import { Fault } from '../../../lib/fault.ts'
 import type { Log } from '../../../lib/log.ts'
 
-type Hears = Pick<BfdSessionsOptions, 'onUp' | 'onDown'>
-type Opening = Omit<BfdSessionsOptions, 'reflex' | 'onUp' | 'onDown'> & Readonly<{ openReflex(): BfdReflex }>
+type Hears = Pick<BfdSessionsOptions, 'onUp' | 'onDown' | 'onDoubt'>
+type Opening = Omit<BfdSessionsOptions, 'reflex' | keyof Hears> & Readonly<{ openReflex(): BfdReflex }>
 
 /** The index of a link or VRF device; null if there is none of that name. */
 export type IndexOf = (device: string) => number | null

@@ -107,6 +107,7 @@ export class Peering implements Routing {
     this.#bfd = new PeerBfd(options, {
       onUp: (names) => this.#bfdUp(names),
       onDown: (names, why, { peerIndependent }) => this.#bfdDown(names, why, peerIndependent),
+      onDoubt: (name, onBroken) => this.#bgp.probe(name, onBroken),
     })
     this.#routers = new NearRouters(
       () => options.openRouters(),
