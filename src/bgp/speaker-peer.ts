@@ -17,7 +17,7 @@ import type { Rib } from './rib.ts'
 import { BgpSession, type Send } from './session.ts'
 import type { OnMessage } from './session-counters.ts'
 import { DIAL_LIMIT_MS } from './timing.ts'
-import { limitsText } from './view.ts'
+import { warningOf } from './view.ts'
 
 /** What all peers of a speaker share. */
 export type Around = Readonly<{
@@ -232,8 +232,7 @@ export class SpeakerPeer {
     const waitingBytes = (): number => session.view().waitingBytes
     this.#live = { outlet: new Outlet({ rib, peer: this.key, clock, send, waitingBytes, onReady: poke }), local, own }
     poke()
-    const view = session.view()
-    onEvent({ type: 'up', peer: this.name, local, ...(view.lacks.length > 0 && { warning: limitsText(view) }) })
+    onEvent({ type: 'up', peer: this.name, local, ...warningOf(session.view()) })
   }
 
   #onDown(why: string): void {

@@ -102,3 +102,8 @@ export function limitsText({ leftOut, lacks }: Pick<SessionView, 'leftOut' | 'la
     ...(lacks.length === 0 ? [] : [`the session lacks ${lacks.join(', ')}, which the BGPPeer asks for: ${advice}`]),
   ].join('; ')
 }
+
+/** The warning about a session that lacks something, as a field of its event; else no field. */
+export function warningOf(session: SessionView): Readonly<{ warning?: string }> {
+  return session.lacks.length === 0 ? {} : { warning: limitsText(session) }
+}

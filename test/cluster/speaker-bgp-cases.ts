@@ -258,13 +258,21 @@ test('a configuration with an error is said in the ConfigurationState; the peers
 })
 
 test('a session that comes up and one that is lost are events of the BGPPeer; another node’s is not', async () => {
-  await client.create(peer('near', ROUTER.address, { peerPort: ROUTER.port }))
+  await client.create(peer('near', ROUTER.address, { peerPort: ROUTER.port, dualStackAddressFamily: true }))
   const up = await eventAbout(PEER_EVENTS, 'near', 'BGPSessionUp')
   const { metadata } = await client.get('/apis/metallb.io/v1beta2/namespaces/metallb-system/bgppeers/near')
   const object = { apiVersion: 'metallb.io/v1beta2', kind: 'BGPPeer', namespace: 'metallb-system', name: 'near' }
   assert.deepEqual(fieldAt(up, 'involvedObject'), { ...object, uid: metadata.uid })
   assert.equal(fieldAt(up, 'type'), 'Normal')
   assert.equal(fieldAt(up, 'message'), `node "${NODE}" has a BGP session with peer "near"`)
+  const limited = await eventAbout(PEER_EVENTS, 'near', 'BGPSessionLimited')
+  assert.equal(fieldAt(limited, 'type'), 'Warning')
+  const lacks = /the session lacks IPv6, which the BGPPeer asks for/
+  assert.match(String(fieldAt(limited, 'message')), lacks)
+  await observedAll(client, `${OURS}/bgpsessionstates`, {
+    holds: (all) => all.values().some((state) => lacks.test(String(fieldAt(state, 'status', 'message')))),
+    what: 'a BGPSessionState says so, too',
+  })
   await statusOf('web', 'near,tor')
   const web = await client.get(`${SERVICES}/web`)
   const route = `${String(fieldAt(web, 'status', 'loadBalancer', 'ingress', 0, 'ip'))}/32`

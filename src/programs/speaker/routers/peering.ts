@@ -9,6 +9,7 @@ import type { StopReason } from '../../../bgp/fsm.ts'
 import { bgpPeerOf, type PeerEvent, type PeerSetup, whyDeaf } from '../../../bgp/peer-setup.ts'
 import type { PeerRoute } from '../../../bgp/rib-offers.ts'
 import { BgpSpeaker } from '../../../bgp/speaker.ts'
+import { warningOf } from '../../../bgp/view.ts'
 import type { BfdReflex } from '../../../lib/bfd-reflex.ts'
 import { type Clock, sleep, within } from '../../../lib/clock.ts'
 import { createLog, type Log } from '../../../lib/log.ts'
@@ -182,8 +183,8 @@ export class Peering implements Routing {
     if (routerId !== undefined) this.#routerIds.set(to, routerId)
     this.#options.log.info(`BGPPeer ${to} takes over from BGPPeer ${from}`, { event: 'sessionRenamed', bgpPeer: to })
     this.#tellSession({ type: 'renamed', peer: from })
-    const isUp = perBgpPeer(this.#bgp.peers()).some((view) => view.name === to && isEstablished(view))
-    if (isUp) this.#tellSession({ type: 'up', peer: to, local: null })
+    const up = perBgpPeer(this.#bgp.peers()).find((view) => view.name === to && isEstablished(view))
+    if (up) this.#tellSession({ type: 'up', peer: to, local: null, ...warningOf(up.session) })
   }
 
   set(service: string, routes: readonly PeerRoute[]): void {
