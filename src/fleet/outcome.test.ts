@@ -44,6 +44,7 @@ const ONLY_A = new Map<string, Seen>([
 
 const DOWN = { health: 'down', sinceMs: 0, why: 'status 500' } as const
 const B_FAILS = { rank: 8, members: [{ cluster: 'b', health: 'Down' }] }
+const SEES_A_FAIL = { members: [{ cluster: 'a', health: 'Down' }] }
 const CUT_OFF_AND_FAILING = { said: new Map(), sightings: new Map([...ONLY_A, ['a', DOWN]]) }
 
 const SITUATION: FleetSituation = {
@@ -149,6 +150,13 @@ const CASES: readonly (readonly [string, Partial<FleetSituation>, string, string
     { members: ['b'], said: new Map(), before: { ...LATER, route: { announces: false } } },
     '- -',
     'no cluster is known to serve; b cannot be reached and may still announce; a is not one of its clusters',
+  ],
+  ['only the other one sees us fail', { said: saidByB(SEES_A_FAIL) }, '1 1', 'a serves; b stands by'],
+  [
+    'the other one sees us fail, and so does the first probe after a restart',
+    { said: saidByB(SEES_A_FAIL), sightings: new Map([...SITUATION.sightings, ['a', { ...DOWN, health: 'unknown' }]]) },
+    '7 7',
+    'b serves; a fails the health check (status 500)',
   ],
   ['no member', { members: ['b'] }, '- -', 'b serves; a is not one of its clusters'],
 ]

@@ -21,6 +21,11 @@ const CASES: readonly (readonly [string, Partial<Sight>, string])[] = [
   ['nothing comes back once, and its cluster cannot be read', { probed: SILENT_ONCE }, 'unknown 9 timeout'],
   ['nothing comes back from our own member', { probed: SILENT, isOwn: true }, 'down 9 timeout'],
   ['before the first probes, what was seen last', { probed: unseen(0), before: BEFORE }, 'up 5 '],
+  [
+    'but not after our own member has failed the first one',
+    { probed: { ...DOWN, health: 'unknown' }, before: BEFORE, isOwn: true },
+    'unknown 9 timeout',
+  ],
   ['the first probes of a new member', { probed: unseen(0), report: { endpoints: 1 } }, 'unknown 9 '],
 ]
 for (const [name, sight, expected] of CASES) {
