@@ -35,11 +35,14 @@ export type FleetView = Readonly<{
 export function flawOf(member: string, { self, reports, lastWords }: FleetView): MemberFlaw {
   const report = reports.get(member)
   if (report?.endpoints === 0) return 'withoutEndpoints'
-  if (report?.sightings.get(member)?.health === 'down') return 'failing'
+  const own = report?.sightings.get(member)
+  if (own?.health === 'down') return 'failing'
   const others = [...reports].filter(([name]) => name !== member)
   const seen = others.flatMap(([, { sightings }]) => sightings.get(member)?.health ?? [])
   const known = seen.filter((health) => health !== 'unknown')
-  if (member !== self && known.length > 0 && known.every((health) => health === 'down')) return 'failing'
+  // After a restart, we need not wait for more probes of our own if the first one agrees with all others.
+  const isOpen = member !== self || (own?.health === 'unknown' && own.why !== '')
+  if (isOpen && known.length > 0 && known.every((health) => health === 'down')) return 'failing'
   if (!report && known.length === 0) return 'unknown'
   return (report ?? lastWords.get(member))?.isDrained ? 'drained' : null
 }

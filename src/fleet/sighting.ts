@@ -68,11 +68,12 @@ export type Sight = Readonly<{
 
 /**
  * What our cluster sees of a member now, from probes or from what the member's cluster says. Before the first probes have an
- * answer, the last one counts, also that of an earlier process. If nothing comes back from another cluster, nobody knows: at
- * once if the cluster cannot be read either, else after as many probes as it takes to be down.
+ * answer, the last one counts, also that of an earlier process, unless our own member fails one of them. If nothing comes back from
+ * another cluster, nobody knows: at once if the cluster cannot be read either, else after as many probes as it takes to be down.
  */
 export function seenNow({ isOwn, probed, report, before, nowMs }: Sight): Seen {
-  if (probed?.health === 'unknown' && before) return before
+  const isRefuted = isOwn && before?.health === 'up' && probed?.why !== ''
+  if (probed?.health === 'unknown' && before && !isRefuted) return before
   const { health: found, why } = probed ?? fromReport(report)
   const isConfirmed = found === 'up' && report !== undefined
   const health = probed?.isSilent && !isOwn && !isConfirmed ? 'unknown' : found

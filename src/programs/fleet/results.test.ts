@@ -7,7 +7,7 @@ import type { MemberHealth } from '../../fleet/sighting.ts'
 import { parseIp } from '../../lib/ip.ts'
 import type { KubeObject, StatusWrite } from '../../lib/object.ts'
 import { listAt, textAt } from '../../lib/unchecked.ts'
-import { Results } from './results.ts'
+import { type FleetResult, Results } from './results.ts'
 
 const ADDRESS = parseIp('203.0.113.10')
 assert.ok(ADDRESS)
@@ -95,28 +95,18 @@ for (const [name, story, expected] of CASES) {
 }
 
 test('the condition Ready names what is not published and the worst problem of a member', () => {
-  const writes: StatusWrite[] = []
-  const writer = { status: (write: StatusWrite) => writes.push(write) }
-  const results = new Results({ writer, leads: () => true, clock: new SimClock(), onDue: () => {} })
-  results.write('default/demo', {
-    outcome: outcomeOf('up', '', {
-      problems: new Map([['b', { code: 'clusterUnreachable', message: 'no way to b' }]]),
-    }),
-    object: object('GlobalService'),
-    service: null,
-    problems: [],
-    unpublished: [
-      { code: 'dnsUnreachable', message: 'no names' },
-      { code: 'balancerUnreachable', message: 'no balancer' },
-    ],
-  })
-  const [condition] = listAt(writes[0]?.status, 'conditions')
+  const problems = new Map([['b', { code: 'clusterUnreachable', message: 'no way to b' } as const]])
+  const status = writtenFor(outcomeOf('up', '', { problems }), [
+    { code: 'dnsUnreachable', message: 'no names' },
+    { code: 'balancerUnreachable', message: 'no balancer' },
+  ])
+  const [condition] = listAt(status, 'conditions')
   assert.equal(textAt(condition, 'reason'), 'dnsUnreachable')
   assert.equal(textAt(condition, 'message'), 'no names\nno balancer\nno way to b')
 })
 
 /** The status that is written for this outcome. */
-function writtenFor(outcome: FleetOutcome): unknown {
+function writtenFor(outcome: FleetOutcome, unpublished: FleetResult['unpublished'] = []): unknown {
   const writes: StatusWrite[] = []
   const writer = { status: (write: StatusWrite) => writes.push(write) }
   const results = new Results({ writer, leads: () => true, clock: new SimClock(), onDue: () => {} })
@@ -125,7 +115,7 @@ function writtenFor(outcome: FleetOutcome): unknown {
     object: object('GlobalService'),
     service: null,
     problems: [],
-    unpublished: [],
+    unpublished,
   })
   return writes[0]?.status
 }
