@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parseIp } from '../lib/ip.ts'
-import { delegationOf, forwardBlockOf, hostOf } from './name-servers.ts'
+import { delegationOf, forwardBlockOf, hostOf, withJoined } from './name-servers.ts'
 
 const ips = (...texts: readonly string[]) => texts.flatMap((text) => parseIp(text) ?? [])
 const SETUP = {
@@ -28,6 +28,15 @@ test('CoreDNS asks the server of its own cluster first', () => {
     forwardBlockOf('lb.example.com', SETUP, 'b'),
     /^lb\.example\.com:53 \{[^]* 198\.51\.100\.53 192\.0\.2\.53 2001:db8::53 \{/,
   )
+})
+
+test('a cluster that has joined adds one address of each family, and changes nothing that the flags say', () => {
+  const told = { b: '192.0.2.66', c: '203.0.113.53,2001:db8:c::53', d: '192.0.2.1,192.0.2.2,::1', e: '', f: "'x" }
+  assert.deepEqual(withJoined(SETUP.nameServers, new Map(Object.entries(told))), [
+    ...SETUP.nameServers,
+    { cluster: 'c', ips: ips('203.0.113.53', '2001:db8:c::53') },
+    { cluster: 'd', ips: ips('192.0.2.1') },
+  ])
 })
 
 test('a name of a cluster that no machine may have', () => {

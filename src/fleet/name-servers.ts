@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The DNS servers of all clusters, and what others have to know to reach them. */
-import { formatIp, type Ip } from '../lib/ip.ts'
+import { formatIp, type Ip, parseIp } from '../lib/ip.ts'
 
 /** The DNS server of a cluster. */
 export type NameServer = Readonly<{ cluster: string; ips: readonly Ip[] }>
@@ -21,6 +21,19 @@ export const NAME_SERVER_TTL_SECONDS = 3600
 
 /** RFC 1035, section 2.3.4. */
 const LONGEST_LABEL = 63
+
+/**
+ * The name servers of the flags, and then those of other clusters that have joined since. `told` has, by cluster, addresses with
+ * commas between them. The cluster itself has named them, so only the first of each family counts.
+ */
+export function withJoined(known: readonly NameServer[], told: ReadonlyMap<string, string>): readonly NameServer[] {
+  const joined = [...told].flatMap(([cluster, text]) => {
+    const all = text.split(',', RECORD_TYPES.length).flatMap((one) => parseIp(one) ?? [])
+    const ips = RECORD_TYPES.flatMap(([family]) => all.find((ip) => ip.family === family) ?? [])
+    return ips.length === 0 || known.some((server) => server.cluster === cluster) ? [] : { cluster, ips }
+  })
+  return [...known, ...joined]
+}
 
 /** Such as `ns-a.lb.example.com`. Names of clusters may have characters that names of machines must not have. */
 export function hostOf({ cluster }: NameServer, zone: string): string {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Annotations for several clusters. The fleet controller writes `address` and `rank` to the Services of a GlobalService,
- * where the controller and the speakers of the same cluster read them. Users write `shared` and `drain`.
+ * where the controller and the speakers of the same cluster read them. Users write `shared`, `drain` and `switched-to`.
  */
 import type { AnnouncedService } from './service.ts'
 
@@ -13,9 +13,11 @@ export const FLEET_RANK = `${PREFIX}rank`
 /** On an IPAddressPool whose addresses other clusters announce, too. It counts if the pools of all of them have it. */
 export const SHARED = `${PREFIX}shared`
 /** On a GlobalService, `true`: this cluster gives its traffic to others, as long as one of them can take it. */
-export const DRAIN = `${PREFIX}drain`
+const DRAIN = `${PREFIX}drain`
 /** On the GlobalService of a balancer: those to which it sends its clients, as `default/shop,default/wiki`. */
 export const LEADS_TO = `${PREFIX}leads-to`
+/** On a GlobalService, the name of a cluster: a drain of every other one. The end of a maintenance does not end a switch. */
+const SWITCHED_TO = `${PREFIX}switched-to`
 
 const WITHDRAWN = 'withdrawn'
 /** More clusters than anybody has, and fewer than an AS path holds. */
@@ -28,6 +30,11 @@ export type FleetRoute = Readonly<{ announces: false }> | Readonly<{ announces: 
 export function isMember(service: Pick<AnnouncedService, 'annotations'> | undefined): boolean {
   const { annotations = {} } = service ?? {}
   return annotations[FLEET_ADDRESS] !== undefined || annotations[FLEET_RANK] !== undefined
+}
+
+/** Whether these annotations of a GlobalService tell the cluster `self` to give its traffic to others. */
+export function isDrainedBy(annotations: AnnouncedService['annotations'], self: string): boolean {
+  return annotations[DRAIN] === 'true' || (annotations[SWITCHED_TO] || self) !== self
 }
 
 /** How this cluster announces the Service. An unreadable rank counts as none, so that a mistake takes no route away. */

@@ -254,6 +254,7 @@ fleet:
     # Zones that it answers, such as [lb.example.com].
     zones: []
     # Address of the DNS server of each cluster, such as {a: 192.0.2.53, b: 198.51.100.53}. With IPv6: "192.0.2.53,2001:db8::53".
+    # That of this cluster is enough: `kubectl metallb fleet join` tells the others.
     nameServers: {}
     # Secret with the key of its API: a file pdns.conf with the line api-key=KEY. Without it, the chart makes one and keeps it.
     secretName: ""

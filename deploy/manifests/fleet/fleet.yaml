@@ -79,7 +79,7 @@ rules:
     verbs: [create]
 ---
 # Source: metallb/templates/fleet-rights.yaml
-# What the fleet controllers of other clusters may do here. `kubectl metallb fleet secret` gives them this account.
+# What the fleet controllers of other clusters may do here. `kubectl metallb fleet join` gives them this account.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

@@ -14,7 +14,7 @@ import type { Ip } from '../../lib/ip.ts'
 import type { Log } from '../../lib/log.ts'
 import type { KubeObject } from '../../lib/object.ts'
 import type { Problem } from '../../lib/problem.ts'
-import { DRAIN, FLEET_ADDRESS, fleetRouteOf } from '../../model/fleet.ts'
+import { FLEET_ADDRESS, fleetRouteOf, isDrainedBy } from '../../model/fleet.ts'
 import type { ClusterStates } from './cluster-states.ts'
 import { DeadEnds } from './dead-ends.ts'
 import { hear } from './others/hear.ts'
@@ -241,7 +241,7 @@ export class Fleet {
       service,
       self,
       members,
-      own: { member, endpoints, isDrained: object.metadata.annotations[DRAIN] === 'true' },
+      own: { member, endpoints, isDrained: isDrainedBy(object.metadata.annotations, self) },
       ...heard,
       sightings: new Map(
         members.map((name) => {

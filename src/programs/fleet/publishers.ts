@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { DnsSetup } from '../../fleet/name-servers.ts'
+import { type DnsSetup, withJoined } from '../../fleet/name-servers.ts'
 import type { FleetOutcome } from '../../fleet/outcome.ts'
 import type { ServiceProblem } from '../../fleet/service-problems.ts'
 import type { KubeApi } from '../../kube/api.ts'
@@ -20,7 +20,7 @@ type PublishersOptions = Readonly<{
   self: string
   api: KubeApi
   own: OwnCluster
-  others: Pick<OtherClusters, 'get'>
+  others: Pick<OtherClusters, 'get' | 'nameServers'>
   /** Whether this replica holds the Lease. */
   leads(): boolean
   clock: Clock
@@ -46,7 +46,7 @@ function openBalancer(flags: FleetFlags, { clock, log, onChange }: PublishersOpt
 }
 
 function openNames(flags: FleetFlags, common: PublishersOptions): readonly Publisher[] {
-  const setup = dnsSetupOf(flags)
+  const setup = dnsSetupOf(flags, common.others)
   if (!setup) return flags['external-dns'] ? [] : [new NoDnsServer()]
   const place = flags['dns-resolver']
   const resolver = place && (place.address.family === 'ipv6' ? `[${formatIp(place.address)}]` : formatIp(place.address))
@@ -62,8 +62,8 @@ function openNames(flags: FleetFlags, common: PublishersOptions): readonly Publi
   return [names]
 }
 
-/** Null: there is no DNS server beside this program. */
-export function dnsSetupOf(flags: FleetFlags): DnsSetup | null {
+/** Null: there is no DNS server beside this program. The name servers follow the clusters that join and leave. */
+export function dnsSetupOf(flags: FleetFlags, others: Pick<OtherClusters, 'nameServers'>): DnsSetup | null {
   const zones = flags['dns-zones']
   if (zones.length === 0) return null
   const byCluster = Map.groupBy(flags['dns-name-servers'], ({ name }) => name)
@@ -71,8 +71,13 @@ export function dnsSetupOf(flags: FleetFlags): DnsSetup | null {
     const message = 'the zones of --dns-zones need name servers; give their addresses with --dns-name-servers'
     throw new Fault({ code: 'badFlag' }, message)
   }
-  const nameServers = [...byCluster].map(([cluster, found]) => ({ cluster, ips: found.map(({ value }) => value) }))
-  return { zones, nameServers }
+  const known = [...byCluster].map(([cluster, found]) => ({ cluster, ips: found.map(({ value }) => value) }))
+  return {
+    zones,
+    get nameServers() {
+      return withJoined(known, others.nameServers)
+    },
+  }
 }
 
 /** Stands where there is no DNS server, and tells those who want names. */

@@ -58,7 +58,7 @@ export function openReplica(flags: FleetFlags, around: Around): Startable & Read
     leads,
     leader: () => replica.leader,
     witnessAddress: flags.witness ? formatIp(flags.witness.address) : '',
-    dns: dnsSetupOf(flags),
+    dns: dnsSetupOf(flags, others),
   }
   registerFleetMetrics(metrics, sources)
 

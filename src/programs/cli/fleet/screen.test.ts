@@ -167,7 +167,7 @@ RESERVE
     `As cluster a sees it, 2026-12-21 03:12:40 UTC
 
 SERVICES       none: create a GlobalService
-CLUSTERS       no other: \`kubectl metallb fleet secret\` makes them known
+CLUSTERS       no other: \`kubectl metallb fleet join\` makes them known
   a  no pools
 WITNESS        none
 `,

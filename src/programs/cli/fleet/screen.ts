@@ -80,7 +80,7 @@ function clusters({ clusters: rows }: FleetDocument, nowMs: number): ScreenSecti
   const summary = lost > 0 ? `${lost} of ${rows.length} cannot be read` : `${rows.length} of ${rows.length} can be read`
   return {
     title: 'CLUSTERS',
-    summary: rows.length < 2 ? 'no other: `kubectl metallb fleet secret` makes them known' : summary,
+    summary: rows.length < 2 ? 'no other: `kubectl metallb fleet join` makes them known' : summary,
     items,
     rest: rows.flatMap(({ name, isReached, pools }) => {
       return isReached ? `${name.padEnd(width)}  ${pools.join('; ') || 'no pools'}` : []

@@ -45,6 +45,8 @@ export class NamesPublisher implements Publisher {
   /** The GlobalServices are known. Before that, no name is removed, and no zone is made. */
   #isTold = false
   #isComplete = false
+  /** Those in the zones. */
+  #nameServers: DnsSetup['nameServers'] = []
 
   constructor(options: NamesPublisherOptions) {
     const { setup, server, clock, random, resolver } = options
@@ -81,7 +83,8 @@ export class NamesPublisher implements Publisher {
   }
 
   settled(): void {
-    if (!this.#isTold || this.#isComplete !== this.#knowsAll()) this.#schedule()
+    const hasServers = isDeepStrictEqual(this.#nameServers, this.#options.setup.nameServers)
+    if (!this.#isTold || !hasServers || this.#isComplete !== this.#knowsAll()) this.#schedule()
   }
 
   problemOf(key: string): ServiceProblem | null {
@@ -121,6 +124,7 @@ export class NamesPublisher implements Publisher {
     const before = this.#hostnames.problems
     this.#hostnames = this.#share()
     this.#isComplete = this.#knowsAll()
+    this.#nameServers = setup.nameServers
     const { owners, problems } = this.#hostnames
     for (const [zone, names] of owners) {
       const records = [...names].map(([name, key]) => [name, this.#records.get(key)?.get(name) ?? []] as const)

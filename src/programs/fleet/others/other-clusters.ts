@@ -14,6 +14,8 @@ import { OtherCluster, type OtherClusterOptions } from './other-cluster.ts'
 
 /** On a Secret: the name of the cluster that its kubeconfig leads to. */
 export const CLUSTER_LABEL = 'fleet.metallb.io/cluster'
+/** On such a Secret: the addresses of the DNS server of that cluster. */
+const NAME_SERVER = 'fleet.metallb.io/name-server'
 const KEY = 'kubeconfig'
 /** That of a context that names none. */
 const DEFAULT_NAMESPACE = 'default'
@@ -27,6 +29,8 @@ export type OtherClustersOptions = Omit<OtherClusterOptions, 'name' | 'access'> 
 type Link = {
   /** Secret and kubeconfig that were used last. */
   source: string
+  /** Its annotation with the addresses of the DNS server. */
+  nameServer?: string
   /** Why the Secret cannot be used. */
   flaw: MemberProblem | null
   current: OtherCluster | null
@@ -48,6 +52,11 @@ export class OtherClusters {
   /** Names of all other clusters, sorted. */
   get names(): readonly string[] {
     return [...this.#links.keys()].toSorted()
+  }
+
+  /** By cluster, sorted: what its Secret says about the addresses of its DNS server. */
+  get nameServers(): ReadonlyMap<string, string> {
+    return new Map(this.names.map((name) => [name, this.#links.get(name)?.nameServer ?? '']))
   }
 
   /** Whether each of them was read, or cannot be. */
@@ -107,7 +116,8 @@ export class OtherClusters {
     const source = `${secret.metadata.name} ${text}`
     const link = this.#links.get(cluster) ?? { source: '', flaw: null, current: null, next: null, isSettled: false }
     this.#links.set(cluster, link)
-    if (link.source === source) return
+    link.nameServer = secret.metadata.annotations[NAME_SERVER] ?? ''
+    if (link.source === source) return this.#options.onChange(null)
     link.source = source
     const kubeconfig = Buffer.from(text, 'base64').toString()
     supervise('reading a kubeconfig', this.#connect(cluster, link, { name: secret.metadata.name, kubeconfig }))
