@@ -10,6 +10,7 @@ import { after, before, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fieldAt } from '../../lab/cluster/field.ts'
 import { pool } from '../../lab/cluster/objects.ts'
+import { observed } from '../../lab/cluster/observe.ts'
 import { timeline, tryRules } from '../../lab/promtool.ts'
 import { render } from '../../tools/chart.ts'
 import { commandsOf } from '../rules/commands.ts'
@@ -59,16 +60,25 @@ async function isFine(): Promise<void> {
   phases.push({ series: await scene.b.scrape(), alerts: [] })
 }
 
+/** The API servers are on this machine, which `join` takes for a mistake unless it is told so. */
+function servers(): string {
+  return [scene.a, scene.b].map(({ name, server }) => `--server ${name}=${server.url}`).join(' ')
+}
+
 test('the commands of the guide lead to one address of two clusters', async () => {
   for (const command of scene.typed('set env')) {
     await scene.run(command)
     await scene.run(command.replace('--context a', '--context b').replace('=a', '=b'))
   }
-  for (const command of scene.typed('fleet secret')) {
-    const { url } = command.includes('--context a |') ? scene.a.server : scene.b.server
-    const { status, err } = await scene.run(command.replace(' |', ` --server ${url} |`))
-    assert.equal(status, 0, err)
-  }
+  const [joining = ''] = scene.typed('fleet join b')
+  assert.match((await scene.run(joining)).err, /only this machine reaches\. .* --server a=https:/)
+  const astray = await scene.run(`${joining} ${servers()} --server a=https://127.0.0.1:1 --timeout 3`)
+  assert.match(astray.out, /but cluster b does not read a: cluster a cannot be reached: .*127\.0\.0\.1:1\b/, astray.err)
+  assert.equal(astray.status, 1)
+  assert.match((await scene.run(`${joining} ${servers()}`)).err, /cluster b reads a cluster a already, but not at /)
+  const { status, out, err } = await scene.run(`${joining} ${servers()} --force`)
+  assert.match(out, /b has joined\. These clusters read each other: a b\n$/, err)
+  assert.equal(status, 0)
   for (const command of scene.typed('apply -f global.yaml')) assert.equal((await scene.run(command)).err, '')
   const quick = `patch globalservices shop --type merge -p '{"spec": {"healthCheck": {"interval": "1s"}}}'`
   for (const name of ['a', 'b']) await scene.run(`kubectl --context ${name} ${quick}`)
@@ -82,6 +92,64 @@ test('drain moves the traffic to the other cluster, and undrain moves it back', 
   const { status, out } = await scene.run(drain)
   assert.deepEqual([out, status], ['moved  default/shop: b serves; a is drained\n', 0])
   assert.equal((await scene.run(undrain)).out, 'a may serve again\n')
+})
+
+const SWITCH = 'kubectl metallb fleet switch'
+const SHOP = { path: '/apis/fleet.metallb.io/v1alpha1/namespaces/default/globalservices', name: 'shop' }
+const NOTES = `get globalservice shop -o 'jsonpath={.metadata.annotations.fleet\\.metallb\\.io/switched-to}'`
+const failback = (value: string) => `patch globalservices shop --type merge -p '{"spec": {"failback": ${value}}}'`
+const isMarked = (object: unknown) => fieldAt(object, 'metadata', 'annotations', 'fleet.metallb.io/switched-to') === 'b'
+
+async function inBoth(command: string): Promise<readonly string[]> {
+  return await Promise.all(
+    ['a', 'b'].map(async (name) => (await scene.run(`kubectl --context ${name} ${command}`)).out),
+  )
+}
+
+test('switch previews, moves and goes back as the guide prints it; neither Git nor a maintenance undoes it', async () => {
+  await isFine()
+  const [to = '', back = ''] = scene.typed('fleet switch')
+  const unasked = await scene.run(to)
+  assert.deepEqual([unasked.status, await inBoth(NOTES)], [2, ['', '']])
+  const generations = await inBoth(`get globalservice shop -o 'jsonpath={.metadata.generation}'`)
+  assert.deepEqual(await scene.run(`${to} --yes`), { status: 0, out: scene.printedBy(to), err: '' })
+  assert.deepEqual(await inBoth(`get globalservice shop -o 'jsonpath={.metadata.generation}'`), generations)
+  const [managers = ''] = await inBoth(`get globalservice shop -o 'jsonpath={.metadata.managedFields[*].manager}'`)
+  assert.doesNotMatch(managers, /kubectl-annotate/, 'Flux would remove the annotation')
+  await inBoth('apply -f global.yaml')
+  await inBoth('apply --server-side --force-conflicts --field-manager=git -f global.yaml')
+  assert.equal((await scene.run('kubectl metallb fleet drain a --context a')).status, 0)
+  assert.match((await scene.run('kubectl metallb fleet undrain a --context a')).out, /except what was switched/)
+  assert.equal((await scene.run(to)).out, 'stays  default/shop: b serves already\nThere is nothing to move\n')
+  assert.deepEqual(await scene.run(`${back} --yes`), { status: 0, out: scene.printedBy(back), err: '' })
+  assert.deepEqual(await inBoth(NOTES), ['', ''])
+})
+
+test('with failback: manual, too, the traffic goes back', async () => {
+  await inBoth(failback('"manual"'))
+  await isFine()
+  assert.match((await scene.run(`${SWITCH} --to b default/shop --yes`)).out, /^moved {2}default\/shop: b serves/m)
+  assert.match((await scene.run(`${SWITCH} --back --yes`)).out, /^moved {2}default\/shop: a serves; b stands by/m)
+  await inBoth(failback('null'))
+})
+
+test('a switch that does not end in time, or that Ctrl-C ends, leaves the GlobalService as it was', async () => {
+  await isFine()
+  const pid = scene.a.program?.pid
+  assert.ok(pid)
+  process.kill(pid, 'SIGSTOP') // so a does not act on its annotation
+  const interrupted = await scene.run(`exec ${SWITCH} --to b --yes`, async ({ pid: group }) => {
+    await observed(scene.a.server.client, SHOP, isMarked, 'the switch has begun')
+    assert.ok(group)
+    process.kill(-group, 'SIGINT')
+  })
+  const afterwards = await inBoth(NOTES)
+  const late = await scene.run(`${SWITCH} --to b --yes --timeout 1`)
+  process.kill(pid, 'SIGCONT')
+  assert.match(interrupted.out, /^undone default\/shop: its annotations are as before\nStopped\./m)
+  assert.deepEqual([interrupted.status, afterwards], [130, ['', '']])
+  assert.match(late.out, /^cannot default\/shop: after 1 s, cluster a says: a serves.*\nundone default\/shop/m)
+  assert.deepEqual([late.status, await inBoth(NOTES)], [1, ['', '']])
 })
 
 test('the Pods of a cluster do not answer', async () => {
@@ -101,6 +169,9 @@ test('no cluster has an endpoint; drain says so', async () => {
   const { status, out } = await scene.run('kubectl metallb fleet drain a --context a')
   assert.deepEqual([out, status], ['stays  default/shop: a serves; b has no endpoints\n', 1])
   await scene.run('kubectl metallb fleet undrain a --context a')
+  const refused = await scene.run(`${SWITCH} --to b --yes`)
+  assert.match(refused.out, /^cannot default\/shop: b has no endpoints\nNothing was changed/)
+  assert.deepEqual([refused.status, await inBoth(NOTES)], [1, ['', '']])
   await scene.b.setEndpoints(true)
   await isFine()
 })
@@ -163,7 +234,16 @@ test('the fleet controller and the account for other clusters have the rights th
   await standby.said('another fleet controller leads')
   await standby.stop()
   const looks = () => wrongIn(b, 'fleet').length === 0
+  const [leaving = ''] = scene.typed('fleet leave')
+  assert.match((await scene.run(leaving)).err, /would serve these GlobalServices alone, .*: default\/shop\n$/)
   await scene.run('kubectl --context b delete globalservices shop')
   for (const end = performance.now() + 10_000; !looks() && performance.now() < end; ) await sleep(500)
   assert.deepEqual([...wrongIn(b, 'fleet'), ...wrongIn(b, READER)], [])
+})
+
+test('after leave, no cluster has credentials for the other one', async () => {
+  const [leaving = ''] = scene.typed('fleet leave')
+  assert.equal((await scene.run(leaving)).status, 0)
+  const reader = 'secret/metallb-fleet-reader\n'
+  assert.deepEqual(await inBoth(`-n ${HOME} get secrets -o name`), [reader, reader])
 })

@@ -3,9 +3,9 @@
  * Two clusters with an API server and a fleet controller each, as the guide to several clusters installs them. The fleet
  * controllers have the rights of the manifests, and no others. A web server stands for the Pods of each cluster.
  */
-import { execFile } from 'node:child_process'
+import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { createServer, type Server } from 'node:http'
 import { request } from 'node:https'
 import { delimiter, join } from 'node:path'
@@ -15,8 +15,9 @@ import { type ApiServer, startApiServer } from '../../lab/cluster/api-server.ts'
 import { apply, applyCrds, readManifests } from '../../lab/cluster/apply.ts'
 import { serviceAccount } from '../../lab/cluster/credentials.ts'
 import { createNode, endpointSlice, namespace, pool, service } from '../../lab/cluster/objects.ts'
-import { ClusterProgram, LAUNCHER } from '../../lab/cluster/program.ts'
+import { ClusterProgram } from '../../lab/cluster/program.ts'
 import { scratchDirectory } from '../../lab/cluster/scratch.ts'
+import { furnishWorkstation } from '../../lab/fleet/workstation.ts'
 import { commandsOf } from '../rules/commands.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
@@ -149,18 +150,31 @@ export class FleetScene {
     return commandsOf(GUIDE).filter((command) => command.includes(words))
   }
 
+  /** What the guide says that a command prints, without the question that it asks in a terminal. */
+  printedBy(command: string): string {
+    const [printed = ''] = GUIDE.split(`$ ${command}\n`)[1]?.split(/^(?:\$ |```)/m) ?? []
+    return printed.replace(/^.*\[y\/N\].*\n/m, '')
+  }
+
   /**
    * Runs a command as somebody who looks after both clusters, beside `global.yaml` of the guide. The web servers go on
-   * answering meanwhile.
+   * answering meanwhile. The command has a process group of its own, as in a terminal.
    */
-  async run(command: string): Promise<Said> {
-    const PATH = [this.#directory, join(ROOT, 'bin'), process.env['PATH']].join(delimiter)
-    const env = { ...process.env, PATH, KUBECONFIG: join(this.#directory, 'config') }
-    const { promise, resolve } = Promise.withResolvers<Said>()
-    const child = execFile('sh', ['-c', command], { cwd: this.#directory, env }, (_, out, err) => {
-      resolve({ status: child.exitCode, out, err })
+  async run(command: string, meanwhile?: (group: ChildProcess) => Promise<void>): Promise<Said> {
+    const env = { ...process.env, PATH: [this.#directory, process.env['PATH']].join(delimiter) }
+    const child = spawn('sh', ['-c', command], {
+      cwd: this.#directory,
+      env,
+      detached: true,
+      stdio: ['ignore', 'pipe', 'pipe'],
     })
-    return await promise
+    const [out, err] = await Promise.all([
+      text(child.stdout),
+      text(child.stderr),
+      once(child, 'close'),
+      meanwhile?.(child),
+    ])
+    return { status: child.exitCode, out, err }
   }
 
   async close(): Promise<void> {
@@ -168,32 +182,8 @@ export class FleetScene {
   }
 
   #prepare(): void {
-    mkdirSync(this.#directory, { recursive: true })
-    const clusters = [this.a, this.b]
-    const parts = clusters.map(({ name, server }) => ({
-      name,
-      cluster: { server: server.url, 'certificate-authority-data': readFileSync(server.caFile).toString('base64') },
-      user: { token: server.adminToken },
-      context: { cluster: name, user: name },
-    }))
-    const config = { clusters: parts, users: parts, contexts: parts, 'current-context': 'b' }
-    writeFileSync(join(this.#directory, 'config'), JSON.stringify(config))
+    furnishWorkstation(this.#directory, [this.b, this.a])
     const [, manifests = ''] = /```yaml\n(# global\.yaml\n[^]*?)```/.exec(GUIDE) ?? []
     writeFileSync(join(this.#directory, 'global.yaml'), manifests)
-    // There is no kubelet, so `exec` runs the command here. It needs the socket of the Pod's program.
-    const places = clusters.map(({ name, runDirectory }) => `*" fleet-${name} "*) run=${runDirectory} ;;`).join('\n')
-    const script = `#!/bin/sh
-case " $* " in
-  *" exec "*)
-    case " $* " in
-      ${places}
-    esac
-    while [ "$1" != -- ]; do shift; done
-    shift 2
-    exec ${LAUNCHER} "$@" --run-dir $run ;;
-esac
-exec ${this.a.server.kubectl} "$@"
-`
-    writeFileSync(join(this.#directory, 'kubectl'), script, { mode: 0o755 })
   }
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `metallb fleet check` and `kubectl metallb fleet secret` with two clusters that run, and one that does not. */
+/** `metallb fleet check` and `kubectl metallb fleet secret` and `join` with two clusters that run, and one that does not. */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
@@ -140,6 +140,24 @@ test('the Secret of a cluster lets others read its GlobalServices and pools, and
     'get lease/metallb-controller',
   ]
   assert.deepEqual([...allowed, ...forbidden].map(may), [...allowed.map(() => 'yes'), ...forbidden.map(() => 'no')])
+})
+
+test('a cluster that takes the name of another one, or names a stranger, gets nothing by join', async () => {
+  const [a, b] = servers
+  assert.ok(a && b)
+  await apply(b.client, readManifests(join(ROOT, 'deploy/manifests/fleet/fleet.yaml')))
+  const inB = 'kubectl --context cluster-b -n metallb-system'
+  const joining = 'kubectl metallb fleet join a --context cluster-a --with cluster-b'
+  const secrets = shell('kubectl --context cluster-a get secrets -A -o name').stdout
+  shell(`${inB} set env deployment/fleet METALLB_CLUSTER=a`)
+  assert.match(shell(joining).stderr, /contexts cluster-b and cluster-a both lead to a cluster with the name a\./)
+  shell(`${inB} set env deployment/fleet METALLB_CLUSTER=../b`)
+  assert.match(shell(joining).stderr, /the name of the cluster in context cluster-b is refused/)
+  shell(
+    `${inB} set env deployment/fleet METALLB_CLUSTER=b; ${inB} label secret metallb-fleet-reader fleet.metallb.io/cluster=gone`,
+  )
+  assert.match(shell(joining).stderr, /cluster b also reads cluster gone\. Add the context of gone to --with/)
+  assert.equal(shell('kubectl --context cluster-a get secrets -A -o name').stdout, secrets)
 })
 
 const RIGHTS = `x"}}]}

@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+/** What somebody has who looks after several clusters: kubectl with a context for each of them, and our plugin. */
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import type { ApiServer } from '../cluster/api-server.ts'
+import { LAUNCHER } from '../cluster/program.ts'
+
+export type LookedAfter = Readonly<{
+  name: string
+  server: ApiServer
+  /** Where the fleet controller has its local socket. */
+  runDirectory: string
+}>
+
+const BIN = join(import.meta.dirname, '../../bin')
+
+/**
+ * Writes a kubectl into the directory, and returns its path. The contexts have the names of the clusters, and the first is the
+ * current one. There are no kubelets, so `exec` runs `metallb` on this machine, with the socket of the fleet controller.
+ */
+export function furnishWorkstation(directory: string, clusters: readonly LookedAfter[]): string {
+  const [current] = clusters
+  if (!current) throw new Error('a workstation needs a cluster')
+  const parts = clusters.map(({ name, server }) => ({
+    name,
+    cluster: { server: server.url, 'certificate-authority-data': readFileSync(server.caFile).toString('base64') },
+    user: { token: server.adminToken },
+    context: { cluster: name, user: name },
+  }))
+  const [config, kubectl] = [join(directory, 'config'), join(directory, 'kubectl')]
+  mkdirSync(directory, { recursive: true })
+  const kubeconfig = { clusters: parts, users: parts, contexts: parts, 'current-context': current.name }
+  writeFileSync(config, JSON.stringify(kubeconfig), { mode: 0o600 })
+  const script = `#!/bin/sh
+export KUBECONFIG='${config}' PATH="${directory}:${BIN}:$PATH"
+case " $* " in *" exec "*) ;; *) exec '${current.server.kubectl}' "$@" ;; esac
+case " $* " in
+${clusters.map(({ name, runDirectory }) => `  *" --context"?"${name} "*) run='${runDirectory}' ;;`).join('\n')}
+  *) run='${current.runDirectory}' ;;
+esac
+while [ "$1" != -- ]; do shift; done
+shift 2
+exec '${LAUNCHER}' "$@" --run-dir "$run"
+`
+  writeFileSync(kubectl, script, { mode: 0o755 })
+  return kubectl
+}
