@@ -19,7 +19,9 @@ export async function run(command: readonly string[], input = ''): Promise<strin
   child.stdin.end(input)
   const { promise, resolve } = Promise.withResolvers<string>()
   child.on('error', (error) => resolve(error.message))
-  child.on('close', (code, signal) => resolve(code === 0 ? '' : outputs.stderr.trim() || `ended by ${signal ?? code}`))
+  child.on('close', (code, signal) =>
+    resolve(code === 0 ? '' : outputs.stderr.trim() || `ended by ${signal ?? code}\n${outputs.stdout}`.trim()),
+  )
   const failure = await promise
   if (failure !== '') throw new Fault({ code: 'commandFailed' }, `${command.join(' ')}: ${failure}`)
   return outputs.stdout

@@ -75,6 +75,11 @@ export class FleetCluster {
     return [this.plan.host, ...this.plan.nodes.map(({ name }) => name)]
   }
 
+  /** Where the fleet controller has its local socket. */
+  get runDirectory(): string {
+    return join(this.#directory, `run-${this.plan.host}-fleet-controller`)
+  }
+
   /** kubectl as a user has it, or our plugin for it. Throws a CommandFault with what it says. */
   async kubectl(args: readonly string[], input?: string): Promise<string> {
     const { kubectl, kubeconfig } = this.server
@@ -97,6 +102,8 @@ export class FleetCluster {
     await this.kubectl(['-n', NAMESPACE, 'patch', 'secret', READER, '-p', patch])
     if (publishes) this.#front = new FrontServers(this.plan, this.#hostOf(this.plan.host), this.#directory)
     this.#fleetArgs = [...args, ...(this.#front?.flags ?? [])]
+    const told = [{ op: 'add', path: '/spec/template/spec/containers/0/args', value: this.#fleetArgs }]
+    await this.kubectl(['-n', NAMESPACE, 'patch', 'deployment/fleet', '--type=json', '-p', JSON.stringify(told)])
     await this.#front?.start()
     await this.#startFleetController()
     return await this.kubectl(['metallb', 'fleet', 'secret', this.name])

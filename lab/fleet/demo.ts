@@ -41,16 +41,15 @@ async function perform(directory: string, { keep, routers, tolerance }: Options)
 }
 
 /** Leaves everything running; ends with the sandbox. */
-async function stay({ directory, clusters }: FleetScene, ok: boolean): Promise<never> {
+async function stay({ directory, kubectl }: FleetScene, ok: boolean): Promise<never> {
   reportOutcome(ok ? 0 : 1)
   const enter = `lab/enter ${basename(directory)}`
-  const questions = clusters.map(({ plan, server }) => {
-    return `  ${enter} ${plan.host} ${server.kubectl} --kubeconfig ${server.kubeconfig} get globalservices`
-  })
+  const questions = ['metallb fleet status', 'metallb fleet switch --to b --dry-run']
   process.stdout.write(`
 It keeps running until Ctrl-C. The logs are in ${directory}. In another terminal, to look around:
   ${enter} client curl -s http://203.0.113.10/
-${questions.join('\n')}
+${questions.map((words) => `  ${enter} client ${kubectl} ${words}`).join('\n')}
+This kubectl has the contexts a, b and c.
 `)
   return await new Promise<never>(() => {})
 }

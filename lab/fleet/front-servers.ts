@@ -7,7 +7,7 @@ import type { Host } from '../host.ts'
 import { keyFileIn, startNameServer } from '../name-server.ts'
 import type { Program } from '../program.ts'
 import { BALANCER, SITE, ZONE } from './objects.ts'
-import { CLUSTERS, type ClusterPlan } from './plans.ts'
+import type { ClusterPlan } from './plans.ts'
 
 const API_PORT = 8081
 
@@ -27,7 +27,7 @@ export class FrontServers {
   get flags(): readonly string[] {
     return [
       `--dns-zones=${ZONE}`,
-      `--dns-name-servers=${CLUSTERS.map(({ name, address }) => `${name}=${address}`).join(',')}`,
+      `--dns-name-servers=${this.#plan.name}=${this.#plan.address}`, // the others come with their Secrets
       `--dns-api-port=${API_PORT}`,
       `--dns-key-file=${keyFileIn(this.#directory)}`,
       `--balancer-socket=${balancerSocketIn(this.#directory)}`,

@@ -90,7 +90,11 @@ export function balancerObjects(plan: ClusterPlan): Manifest[] {
     {
       apiVersion: 'fleet.metallb.io/v1alpha1',
       kind: 'GlobalService',
-      metadata: { name, namespace: 'default', annotations: { 'fleet.metallb.io/leads-to': `default/${SITE}` } },
+      metadata: {
+        name,
+        namespace: 'default',
+        annotations: { 'fleet.metallb.io/leads-to': `default/${SITE}`, 'fleet.metallb.io/switch-order': 'never' },
+      },
       spec: { address },
     },
   ]

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The scenery of several clusters: three of them and two routers on one link, and a client behind the routers. */
+import { join } from 'node:path'
 import { run } from '../command.ts'
 import type { Host } from '../host.ts'
 import { buildNetwork } from '../network.ts'
@@ -7,12 +8,15 @@ import type { UplinkKind } from '../uplink-plans.ts'
 import { makeUplinks, startUplinks, type Uplink } from '../uplinks.ts'
 import { FleetCluster } from './cluster.ts'
 import { CLIENT, CLUSTERS, clusterHosts, fleetRouterPlan, OWN_ADDRESS, ROUTERS, routerHost } from './plans.ts'
+import { furnishWorkstation } from './workstation.ts'
 
 export type FleetScene = Readonly<{
   directory: string
   client: Host
   clusters: readonly FleetCluster[]
   routers: readonly Uplink[]
+  /** The path of a kubectl with a context for each cluster, and with our plugin. */
+  kubectl: string
 }>
 
 /** What the client reaches by the routers: the address of all clusters, and those of each. */
@@ -30,7 +34,8 @@ export async function buildFleet(directory: string, asked?: UplinkKind): Promise
     Promise.all(CLUSTERS.map(async (plan) => await FleetCluster.start(plan, { hosts, directory }))),
     startUplinks(routers, client, RANGES),
   ])
-  return { directory, client, clusters, routers }
+  const kubectl = furnishWorkstation(join(directory, 'workstation'), clusters)
+  return { directory, client, clusters, routers, kubectl }
 }
 
 /** Names of machines on the switch. */

@@ -28,6 +28,7 @@ export async function shareName(scene: FleetScene, tell: Tell): Promise<string> 
   const objects = (plan: ClusterPlan) => [...siteObjects(plan), namedService(members, 'failover')]
   await applyToAll(clusters.slice(0, -1), objects)
   await namesLeadTo(scene, clusters.slice(0, 1)) // clients ask any of the DNS servers
+  await knowEachOther(scene)
   tell(
     `the DNS server of each cluster answers for ${HOSTNAME}, also that of c, which does not have the GlobalService yet`,
   )
@@ -40,6 +41,16 @@ export async function shareName(scene: FleetScene, tell: Tell): Promise<string> 
   const [a] = clusters.map(({ plan }) => ownAddress(plan))
   tell(`client: its resolver answers ${await resolved(client)}, and GET ${PAGE_BY_NAME} is answered by cluster a`)
   return `${HOSTNAME} is ${a}`
+}
+
+/** Each DNS server was installed with its own address only, and has those of the others from `fleet join`. */
+async function knowEachOther({ clusters, client }: FleetScene): Promise<void> {
+  const wanted = clusters.map(({ name }) => `ns-${name}.${ZONE}.`).join()
+  for (const { name, plan } of clusters) {
+    const said = await client.run(['dig', `@${plan.address}`, ZONE, 'NS', '+tcp', '+short'])
+    const found = said.trim().split('\n').toSorted().join()
+    if (found !== wanted) throw notObserved(`The DNS server of cluster ${name} names the servers ${found}.`)
+  }
 }
 
 export async function shareBalancer(scene: FleetScene, tell: Tell): Promise<string> {

@@ -10,6 +10,7 @@ import type { FleetCluster } from './cluster.ts'
 import { ADDRESS, demoObjects, FAILURE_MS, globalService, ownAddress } from './objects.ts'
 import { cutLink, type FleetScene, healLink } from './scene.ts'
 import { measure, shareBalancer, shareName, weigh } from './story-names.ts'
+import { switchAndReturn, typeFleet } from './story-switch.ts'
 import {
   applyToAll,
   from,
@@ -28,6 +29,7 @@ export const FLEET_STORY: readonly Step<Play>[] = [
   { name: 'three clusters share an address', play: shareAddress },
   { name: 'they have one name, too', play: shareName },
   { name: 'and one balancer', play: shareBalancer },
+  { name: 'traffic is switched, and back', play: switchAndReturn },
   { name: 'a cluster is lost', play: loseCluster },
   { name: 'it comes back', play: bringBack },
   { name: 'it is drained', play: drain },
@@ -50,15 +52,12 @@ const DEMO_APP = { path: GLOBAL_SERVICES, name: 'demo-app' }
 
 async function shareAddress(scene: FleetScene, tell: Tell): Promise<string> {
   const { clusters, routers } = scene
-  const secrets = await Promise.all(clusters.map(async (cluster) => await cluster.joinFleet([], { publishes: true })))
-  tell('a fleet controller in each cluster, and the Secrets with which they read each other')
+  await Promise.all(clusters.map(async (cluster) => await cluster.joinFleet([], { publishes: true })))
+  tell('a fleet controller in each cluster')
+  await typeFleet(scene, tell, 'join b --context b --with a')
+  await typeFleet(scene, tell, 'join c --context c --with a,b')
   const plans = clusters.map(({ plan }) => plan)
-  await Promise.all(
-    clusters.map(async (cluster) => {
-      await cluster.kubectl(['apply', '-f', '-'], secrets.join('---\n'))
-      await cluster.forward(ADDRESS, ownAddress(cluster.plan))
-    }),
-  )
+  await Promise.all(clusters.map(async (cluster) => await cluster.forward(ADDRESS, ownAddress(cluster.plan))))
   await applyToAll(clusters, (plan) => [...demoObjects(plan), globalService(plans)])
   tell(`applied to each: the Service demo-app and a GlobalService with the address ${ADDRESS}: a first, then b, then c`)
   await trafficIs(clusters, 'a')

@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Steps of the story in which somebody types a command for all clusters. */
+import { run } from '../command.ts'
+import type { Tell } from '../play.ts'
+import { describeVisits, noneLost } from '../visits.ts'
+import { notObserved } from '../wait.ts'
+import type { FleetScene } from './scene.ts'
+import { from, PAGE_BY_BALANCER, PAGE_BY_NAME, visit } from './watching.ts'
+
+/** Runs `kubectl metallb fleet …` at the workstation, and tells what it prints. */
+export async function typeFleet({ kubectl }: FleetScene, tell: Tell, words: string): Promise<void> {
+  tell(`$ kubectl metallb fleet ${words}`)
+  const said = await run([kubectl, 'metallb', 'fleet', ...words.split(' ')])
+  for (const line of said.trimEnd().split('\n')) tell(`  ${line}`)
+}
+
+/** To the last cluster and back. No request is lost, and none is answered by the cluster between them. */
+export async function switchAndReturn(scene: FleetScene, tell: Tell): Promise<string> {
+  const ways = Object.entries({ 'one name': PAGE_BY_NAME, 'the balancer': PAGE_BY_BALANCER })
+  const all = await Promise.all(ways.map(async ([name, url]) => ({ name, visits: await visit(scene, url) })))
+  for (const [target, words] of Object.entries({ c: '--to c', a: '--back' })) {
+    await typeFleet(scene, tell, `switch ${words} --yes`)
+    await Promise.all(all.map(async ({ visits }) => await visits.answeredWith(from(target), performance.now())))
+  }
+  const outcomes = await Promise.all(all.map(async (way) => ({ ...way, outcome: await way.visits.stop() })))
+  for (const { name, visits, outcome } of outcomes) {
+    tell(`client, by ${name}: ${describeVisits(outcome)}`)
+    noneLost(outcome, `by ${name}`)
+    const byB = visits.replies(0).filter((body) => body.includes(from('b'))).length
+    if (byB > 0) throw notObserved(`By ${name}, cluster b answered ${byB} requests.`)
+  }
+  return outcomes.map(({ name, outcome }) => `by ${name} ${describeVisits(outcome)}`).join('; ')
+}
