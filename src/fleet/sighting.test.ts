@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { afterProbe, unseen } from './sighting.ts'
+import { afterProbe, seenNow, unseen } from './sighting.ts'
 
 const MINUTE_MS = 60_000
 
@@ -35,3 +35,13 @@ for (const [name, probes, expected] of CASES) {
     assert.equal(seen, expected)
   })
 }
+
+test('when a cut link works again, the first good probe does not make the member fail', () => {
+  let probed = unseen(0)
+  const seen = [...'++sss++'].map((sign) => {
+    const outcome = { why: sign === 's' ? 'no answer' : '', isSilent: sign === 's' }
+    probed = afterProbe(probed, outcome, { passes: 2, fails: 3, nowMs: 0 })
+    return seenNow({ isOwn: false, probed, report: undefined, before: undefined, nowMs: 0 }).health
+  })
+  assert.deepEqual(seen, ['unknown', 'up', 'unknown', 'unknown', 'unknown', 'unknown', 'up'])
+})
