@@ -38,7 +38,7 @@ for (const [name, probes, expected] of CASES) {
 
 test('when a cut link works again, the first good probe does not make the member fail', () => {
   let probed = unseen(0)
-  const seen = [...'++sss++'].map((sign) => {
+  const seen = '++sss++'.split('').map((sign) => {
     const outcome = { why: sign === 's' ? 'no answer' : '', isSilent: sign === 's' }
     probed = afterProbe(probed, outcome, { passes: 2, fails: 3, nowMs: 0 })
     return seenNow({ isOwn: false, probed, report: undefined, before: undefined, nowMs: 0 }).health

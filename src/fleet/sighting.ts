@@ -12,7 +12,7 @@ export type Sighting = Readonly<{
   sinceMs: number
   /** Why the last probe failed; '': it did not. */
   why: string
-  /** Nothing at all came back from the last probe, so its network may be cut, and the member fine. */
+  /** Nothing at all came back from the last probe, or the last bad one while it is down, so its network may be cut, and the member fine. */
   isSilent: boolean
   /** How many probes in a row had the last result; negative for bad ones. */
   inRow: number
@@ -48,7 +48,9 @@ export function afterProbe(
     const falls = health === 'up' ? [...fallsMs, nowMs] : fallsMs
     return { health: 'down', sinceMs: nowMs, why, isSilent, inRow, fallsMs: falls }
   }
-  return { ...before, why, isSilent, inRow, fallsMs }
+  // A member that was silent and answers again has not failed: nobody knows until it has passed.
+  const isReturning = health === 'down' && before.isSilent && why === ''
+  return { ...before, why, isSilent: isSilent || isReturning, inRow, fallsMs }
 }
 
 export type Seen = Pick<Sighting, 'health' | 'sinceMs' | 'why'>
