@@ -8,6 +8,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { parse } from 'yaml'
 import { fieldAt } from '../../lab/cluster/field.ts'
 import { pool } from '../../lab/cluster/objects.ts'
 import { observed } from '../../lab/cluster/observe.ts'
@@ -64,6 +65,20 @@ async function isFine(): Promise<void> {
 function servers(): string {
   return [scene.a, scene.b].map(({ name, server }) => `--server ${name}=${server.url}`).join(' ')
 }
+
+test('one Helm command takes the values of both guides', () => {
+  const guides = ['several-clusters', 'one-name'].map((name) =>
+    readFileSync(join(RUNBOOKS, `../guides/${name}.md`), 'utf8'),
+  )
+  const blocks = [...guides.join('').matchAll(/^# (?:in )?fleet\.yaml\n([^`]*)/gm)].map(([, block = '']) => block)
+  const parts = blocks.filter((block) => !block.includes('sha256:...')).map((block) => parse(block).fleet)
+  const values = JSON.stringify({ fleet: Object.assign({}, ...parts) })
+  const installed = render(values, '--set', 'fleet.cluster=c,fleet.dns.nameServers.c=203.0.113.53')
+  for (const part of ['METALLB_WITNESS', '--dns-zones=', '--external-dns', 'fleet.metallb.io/switch-order: never']) {
+    assert.ok(installed.includes(part), part)
+  }
+  assert.doesNotMatch(guides[1] ?? '', /helm upgrade/)
+})
 
 test('the commands of the guide lead to one address of two clusters', async () => {
   for (const command of scene.typed('set env')) {
