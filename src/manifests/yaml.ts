@@ -38,9 +38,17 @@ export function tokensFor(chars: number): number {
 /** Types of YAML 1.1 that kubectl does not know: dates, numbers of base 60 (`64500:50`), and some collections. */
 const UNKNOWN = /TIME|timestamp|binary|omap|pairs|set/
 
+/** The library takes `e1` and `.` for numbers. For kubectl, a number has a digit before its exponent. */
+function withDigits<Tag extends object | string>(tag: Tag): Tag {
+  if (typeof tag === 'string' || !('test' in tag) || !(tag.test instanceof RegExp) || !isDecimal(tag.test)) return tag
+  return { ...tag, test: new RegExp(`^(?=[-+]?\\.?\\d)${tag.test.source}`) }
+}
+
+const isDecimal = (pattern: RegExp) => pattern.test('1.5') || pattern.test('1e5')
+
 const SCHEMA = new Schema({
   schema: 'yaml-1.1',
-  customTags: (tags) => tags.filter((tag) => !UNKNOWN.test(JSON.stringify(tag))),
+  customTags: (tags) => tags.filter((tag) => !UNKNOWN.test(JSON.stringify(tag))).map(withDigits),
   resolveKnownTags: false,
 })
 
