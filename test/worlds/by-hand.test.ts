@@ -289,15 +289,15 @@ const WORLDS: readonly World[] = [
     ours({ ips: ['192.0.2.0'], l2: [], bgp: [{ peer: 'p' }], silent: [{ reason: 'noMatchingAdvertisement' }] }),
   ],
   [
-    'handled other-class-uncounted',
+    'handled other-class-counted',
     [POOL + holder('o', ['192.0.2.0'], OTHER) + S],
     0,
     {
       ...ours(
         { handled: false, ips: ['192.0.2.0'], refusal: null, events: [], silent: [] },
-        { handled: true, ips: ['192.0.2.0'] },
+        { handled: true, ips: ['192.0.2.1'] },
       ),
-      pools: [{ assignedIPv4: 1, availableIPv4: 3 }],
+      pools: [{ assignedIPv4: 2, availableIPv4: 2 }],
     },
   ],
   [

@@ -301,17 +301,20 @@ test('a restart writes nothing about Services that are in order, and takes over 
   await again.stop()
 })
 
-test('a Service of another class is neither cleaned nor touched', async () => {
+test('a Service of another class is not written, and its address is given to nobody else until it goes', async () => {
   const other = {
     ...service('other', {}, { loadBalancerClass: 'example.com/lb' }),
     status: { loadBalancer: { ingress: [{ ip: '192.0.2.10' }] } },
   }
-  const { api, ipsOf, controller } = await rig(pool('a', '192.0.2.10-192.0.2.20'), other, service('web'))
+  const { api, ipsOf, controller } = await rig(pool('a', '192.0.2.10-192.0.2.11'), other, service('web'), service('x'))
   assert.deepEqual(
     api.statusWrites.filter(({ object }) => object.name === 'other'),
     [],
   )
-  assert.deepEqual(ipsOf('web'), ['192.0.2.10'])
+  assert.deepEqual([ipsOf('web'), ipsOf('x')], [['192.0.2.11'], []])
+  api.delete(other)
+  await controller.settled()
+  assert.deepEqual(ipsOf('x'), ['192.0.2.10'])
   await controller.stop()
 })
 
@@ -404,10 +407,10 @@ const UNREADABLE: [name: string, broken: KubeObject, others: KubeObject[], expec
     { sharer: ['192.0.2.10'], web: ['192.0.2.11'] },
   ],
   [
-    'of another class holds none of ours',
+    'of another class keeps its address from others, too',
     holding(service('broken', {}, { ...BROKEN, loadBalancerClass: 'example.com/lb' }), '192.0.2.10'),
     [],
-    { web: ['192.0.2.10'] },
+    { web: ['192.0.2.11'] },
   ],
   [
     'with an address of no pool keeps it, and is given no other',
