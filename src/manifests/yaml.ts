@@ -3,7 +3,7 @@
  * Reads one YAML document as kubectl does. The library's lexer, parser and composer are called one by one, so that
  * hostile text is noticed before much work is done: time and memory grow with the number of tokens and with the depth.
  */
-import { Composer, type Document, Lexer, type ParsedNode, Parser, Schema } from 'yaml'
+import { Composer, type Document, Lexer, type ParsedNode, Parser, Schema, type Tags } from 'yaml'
 import type { TextFlaw } from './codes.ts'
 import { MAX_DEPTH, TOO_DEEP, toValue } from './yaml-value.ts'
 
@@ -39,12 +39,12 @@ export function tokensFor(chars: number): number {
 const UNKNOWN = /TIME|timestamp|binary|omap|pairs|set/
 
 /** The library takes `e1` and `.` for numbers. For kubectl, a number has a digit before its exponent. */
-function withDigits<Tag extends object | string>(tag: Tag): Tag {
-  if (typeof tag === 'string' || !('test' in tag) || !(tag.test instanceof RegExp) || !isDecimal(tag.test)) return tag
-  return { ...tag, test: new RegExp(`^(?=[-+]?\\.?\\d)${tag.test.source}`) }
+function withDigits(tag: Tags[number]): Tags[number] {
+  if (typeof tag === 'string' || tag.collection !== undefined) return tag
+  const { test } = tag
+  const isDecimal = test !== undefined && (test.test('1.5') || test.test('1e5'))
+  return isDecimal ? { ...tag, test: new RegExp(`^(?=[-+]?\\.?\\d)${test.source}`) } : tag
 }
-
-const isDecimal = (pattern: RegExp) => pattern.test('1.5') || pattern.test('1e5')
 
 const SCHEMA = new Schema({
   schema: 'yaml-1.1',
