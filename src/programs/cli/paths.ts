@@ -15,7 +15,8 @@ type ReadPathsOptions = Readonly<{ namespace: string | null }>
 
 export type PathFiles = Readonly<{ files: readonly ManifestFile[]; namespace: string }>
 
-const USUAL_NAMESPACE = 'metallb-system'
+/** Where metallb.io objects count unless --namespace says otherwise. */
+export const USUAL_NAMESPACE = 'metallb-system'
 
 /**
  * Reads files in the order of the arguments, and directories as a whole, in bytewise order of paths (`*.yaml`, `*.yml`,

@@ -3,11 +3,12 @@
 import { parseCidr, rangeOf } from '../../../lib/prefix.ts'
 import { generalProblem, type Problem } from '../../../lib/problem.ts'
 import { OTHER_DOCUMENTS } from '../../../manifests/mixed.ts'
-import { gather } from '../../../manifests/objects.ts'
+import { gather, type ManifestObjects } from '../../../manifests/objects.ts'
+import { METALLB_KINDS } from '../../../manifests/schema.ts'
 import type { CheckCode } from '../../warnings/codes.ts'
 import type { ClusterNetwork } from '../../warnings/subject.ts'
 import { EXIT, type Printout, usage } from '../exit.ts'
-import { readFiles } from '../paths.ts'
+import { readFiles, USUAL_NAMESPACE } from '../paths.ts'
 import { clustersIn, PERHAPS_ELSEWHERE, withDuplicatesJudged, withOverlapsJudged } from './clusters.ts'
 import { byPlace, collectProblems } from './collect.ts'
 import { FORMATS } from './formats.ts'
@@ -38,13 +39,35 @@ export async function check(paths: readonly string[], options: CheckOptions): Pr
     })
     .filter(({ code }) => clusters.length === 1 || !PERHAPS_ELSEWHERE.has(code))
     .toSorted(byPlace)
-  const { entries, ignored, lineOf } = gather(files)
+  const all = gather(files)
+  const { entries, ignored, lineOf } = all
+  const elsewhere = options.namespace || namespace === USUAL_NAMESPACE ? [] : allElsewhere(all)
   const others = ignored.get(OTHER_DOCUMENTS) ?? 0
   const isEmpty = entries.length === 0 && ignored.size === (others > 0 ? 1 : 0) && found.length === 0
-  const problems = isEmpty ? [nothingFound(paths)] : found
+  const problems = isEmpty ? [nothingFound(paths)] : [...elsewhere, ...found]
   const text = FORMATS[options.output]({ problems, objects: entries.length, others, lineOf })
   const { errors, warnings } = countsOf(problems)
   return { text, status: errors > 0 || (options.strict && warnings > 0) ? EXIT.refused : EXIT.fine }
+}
+
+/**
+ * `simulate` and the daemons take no object from another namespace without --namespace. One warning says so, and the
+ * objects are checked all the same: MetalLB may well run there.
+ */
+function allElsewhere({ entries, locate }: ManifestObjects): readonly Problem[] {
+  const object = entries.find(({ ref }) => METALLB_KINDS.has(ref.kind) && ref.kind !== 'GlobalService')?.ref
+  if (!object) return []
+  const message = `all metallb.io objects are in namespace ${object.namespace} but only count in ${USUAL_NAMESPACE}; move them there, or set --namespace if MetalLB runs elsewhere`
+  return [
+    locate({
+      severity: 'warning',
+      object,
+      field: 'metadata.namespace',
+      code: 'wrongNamespace',
+      message,
+      transient: false,
+    }),
+  ]
 }
 
 /** Without this warning, a wrong path would look like valid manifests. */

@@ -205,7 +205,7 @@ const CASES: readonly (readonly [string, Files, readonly string[], number])[] = 
   [
     'MetalLB in another namespace',
     { 'a.yaml': metallb('IPAddressPool', 'name: a, namespace: lb', '{addresses: [192.0.2.0/28]}') + L2 },
-    [],
+    ['a.yaml:3 warning wrongNamespace'],
     0,
   ],
   [
@@ -215,7 +215,7 @@ const CASES: readonly (readonly [string, Files, readonly string[], number])[] = 
       'b.yaml':
         'apiVersion: kyverno.io/v1\nkind: ClusterPolicy\nmetadata: {name: x}\nspec: {exclude: [metallb-system]}\n',
     },
-    [],
+    ['a.yaml:3 warning wrongNamespace'],
     0,
   ],
   [
@@ -231,6 +231,19 @@ const CASES: readonly (readonly [string, Files, readonly string[], number])[] = 
     'a pool that was left in the namespace default',
     { 'a.yaml': metallb('IPAddressPool', 'name: a, namespace: default', '{addresses: [192.0.2.0/28]}') },
     ['a.yaml:3 error wrongNamespace'],
+    0,
+  ],
+  [
+    'ConfigMaps and Secrets of applications that stand in two files',
+    {
+      'base/all.yaml': LAN,
+      'extra/secret.example.yaml':
+        'apiVersion: v1\nkind: Secret\nmetadata: {name: app, namespace: app}\nstringData: {a: b}\n',
+      'extra/secret.yaml': 'apiVersion: v1\nkind: Secret\nmetadata: {name: app, namespace: app}\nstringData: {a: c}\n',
+      'extra/try-1.yaml': 'apiVersion: v1\nkind: ConfigMap\nmetadata: {name: settings}\ndata: {a: b}\n',
+      'extra/try-2.yaml': 'apiVersion: v1\nkind: ConfigMap\nmetadata: {name: settings}\ndata: {a: c}\n',
+    },
+    [],
     0,
   ],
   ['nothing but values', { 'values.yaml': 'a: b\n' }, [': warning nothingFound'], 1],
