@@ -31,6 +31,20 @@ spec:
     serviceSelectors:
       - matchLabels: {tier: frontend}
 ---
+# A pool for Gateways that name their address in spec.addresses:
+apiVersion: metallb.io/v1beta1
+kind: IPAddressPool
+metadata:
+  name: gateways
+  namespace: metallb-system
+spec:
+  addresses:
+    - 192.168.3.0/28
+  autoAssign: false
+  allowExternalIPs: true
+  announceClasses:
+    - gateway.nginx.org/nginx-gateway-controller
+---
 # A pool for Services that name it. The first annotation says that other clusters announce its addresses, too. The second
 # one lets it overlap an old pool until that is deleted; a BGPPeer can have it, too:
 apiVersion: metallb.io/v1beta1
@@ -56,6 +70,7 @@ metadata:
 spec:
   ipAddressPools:
     - lan
+    - gateways
 ---
 # Only some nodes answer, on one interface, and those in zone a are preferred:
 apiVersion: metallb.io/v1beta1

@@ -178,6 +178,8 @@ const FIELDS: Readonly<Record<string, readonly string[]>> = {
   'IPAddressPool v1beta1': [
     'spec!: object',
     'spec.addresses!: []string',
+    'spec.allowExternalIPs: boolean',
+    'spec.announceClasses: []string',
     'spec.autoAssign: boolean = true',
     'spec.avoidBuggyIPs: boolean = false',
     'spec.serviceAllocation: object',

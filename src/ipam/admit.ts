@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { Ip } from '../lib/ip.ts'
+import { formatIp, type Ip } from '../lib/ip.ts'
+import { addressesOf } from './address-lists.ts'
 import { stackOf } from './family.ts'
 import type { Bid, Ledger } from './ledger.ts'
 import { mismatchOf } from './pools.ts'
@@ -8,6 +9,7 @@ import {
   addressAvoided,
   addressesInTwoPools,
   addressInNoPool,
+  addressReserved,
   addressTaken,
   familyMismatch,
   poolMismatch,
@@ -47,8 +49,16 @@ export function place(ledger: Ledger, { service, terms }: Request, ips: readonly
   return { ok: true, bid: { pool: pool.name, ips, terms } }
 }
 
-/** Whether the other users of these addresses share them with the Service. `bid` comes from `place`. */
+/**
+ * Whether the other users of these addresses share them with the Service. `bid` comes from `place`. A reserved address
+ * is shared with nobody, but is not taken from a Service that has it: or else a tenant's Gateway could drive others out.
+ */
 export function admit(ledger: Ledger, { service }: Request, bid: Bid): Found {
+  for (const address of bid.ips.map(formatIp)) {
+    const user = ledger.reserverOf(address, service.key)
+    if (user !== undefined && !addressesOf(service).includes(address))
+      return no(addressReserved(address, user), [bid.pool])
+  }
   const conflict = ledger.conflict(service.key, bid)
   return conflict ? no(addressTaken(service.key, bid.terms, conflict), [bid.pool]) : { ok: true, bid }
 }

@@ -3,11 +3,14 @@
  * Allocates addresses while Services and pools change. A running controller and `simulate` both drive it. A change of
  * pools makes every Service dirty, a change of a Service makes that one dirty, and freed room those that it can serve.
  * Dirty Services are converged in the order of `convergeInSteps`. Those that this wakes follow in the next pass.
+ * What stands in the status of a Service that is not ours to decide on is reserved, and so given to nobody else.
  */
 import { isDeepStrictEqual } from 'node:util'
 import type { Model } from '../model/model.ts'
 import type { Pool } from '../model/pool.ts'
 import type { Service } from '../model/service.ts'
+import { addressesOf } from './address-lists.ts'
+import { Clashes, type Party } from './clashes.ts'
 import { isWritten, postpone, type Verdict, withHolding } from './converge.ts'
 import { convergeInSteps } from './converge-all.ts'
 import { Ledger } from './ledger.ts'
@@ -36,6 +39,9 @@ export type Decision<One extends Applicant> = Readonly<{
   isFirst: boolean
 }>
 
+/** A new warning of clashes.ts for the Service with this key. */
+export type Notice = Readonly<{ key: string; event: ServiceEvent }>
+
 /** By `namespace/name`. */
 type Applicants<One> = Readonly<{ size: number; keys(): Iterable<string>; get(key: string): One | undefined }>
 
@@ -45,6 +51,13 @@ export class Allocator<One extends Applicant> {
   readonly #isHeldBack: (service: Service) => boolean
   readonly #waiting = new Waiting()
   readonly #dirty = new Set<string>()
+  /** LoadBalancers of a class that is not ours. */
+  readonly #foreign = new Map<string, Service>()
+  readonly #clashes = new Clashes(this.ledger)
+  /** Services that `notices` has to look at. */
+  readonly #unnoticed = new Set<string>()
+  /** The last warnings of each Service that has some. */
+  readonly #noticed = new Map<string, readonly string[]>()
   /** The pools with which all Services were last converged. */
   #pools: readonly Pool[] | null = null
   #heldBack: Readonly<{ heldPools: readonly Pool[]; error: string }> | null = null
@@ -64,6 +77,7 @@ export class Allocator<One extends Applicant> {
 
   /** The Service asks for something else now. It leaves its queue, where it would take the turn of another one. */
   changed(key: string): void {
+    if (this.#foreign.has(key)) this.gone(key)
     this.#waiting.remove(key)
     this.#dirty.add(key)
   }
@@ -72,6 +86,17 @@ export class Allocator<One extends Applicant> {
     this.#waiting.remove(key)
     this.#dirty.delete(key)
     this.#waiting.free(this.ledger.release(key))
+    this.#waiting.free(this.ledger.reserve(key, []))
+    this.#foreign.delete(key)
+    this.#clashes.forget(key)
+    this.#noticed.delete(key)
+  }
+
+  /** Takes the latest version of a LoadBalancer whose class is not ours. If it was ours before, call `gone` first. */
+  foreign(service: Service): void {
+    this.#foreign.set(service.key, service)
+    this.#waiting.free(this.ledger.reserve(service.key, addressesOf(service)))
+    this.#unnoticed.add(service.key)
   }
 
   /**
@@ -88,6 +113,7 @@ export class Allocator<One extends Applicant> {
     if (!isNews) return false
     this.#pools = pools
     this.ledger.setPools(pools)
+    for (const key of this.#foreign.keys()) this.#unnoticed.add(key)
     return true
   }
 
@@ -118,11 +144,45 @@ export class Allocator<One extends Applicant> {
     }
   }
 
+  /** Yields the new warnings about Services that use an address of each other, in short steps. Call `work` first. */
+  *notices(): Generator<Notice | null> {
+    for (const key of this.#unnoticed) {
+      const party = this.#partyOf(key)
+      const used = party
+        ? [...this.#clashes.note(party.service), ...(party.isForeign ? addressesOf(party.service) : [])]
+        : []
+      for (const address of used) for (const holder of this.#usersOf(address)) this.#unnoticed.add(holder)
+      yield null
+    }
+    for (const key of this.#unnoticed) {
+      this.#unnoticed.delete(key)
+      const party = this.#partyOf(key)
+      const [events, said] = [party ? this.#clashes.warningsOf(party) : [], this.#noticed.get(key)]
+      if (events.length === 0) this.#noticed.delete(key)
+      else this.#noticed.set(key, events.map(wordsOf))
+      for (const event of events) if (!said?.includes(wordsOf(event))) yield { key, event }
+      yield null
+    }
+  }
+
+  #partyOf(key: string): Party | null {
+    const foreign = this.#foreign.get(key)
+    if (foreign) return { service: foreign, isForeign: true }
+    const applicant = this.#applicants.get(key)
+    return applicant?.readable ? { service: applicant.service, isForeign: false } : null
+  }
+
+  #usersOf(address: string): readonly string[] {
+    const reserver = this.ledger.reserverOf(address, '')
+    return [...this.ledger.holdersOf(address), ...(reserver === undefined ? [] : [reserver])]
+  }
+
   /** Room that is freed in this pass goes to the first Service in order, even to one that waits and did not change. */
   *#wakeEarly(): Generator<null> {
     for (const key of this.#dirty) {
       const service = this.ledger.leaseOf(key) && this.#applicants.get(key)?.service
-      if (service) this.#waiting.free(this.ledger.roomLeftBy(key, review(this.ledger, requestOf(service)).kept))
+      if (service)
+        this.#waiting.free(this.ledger.roomLeftBy(key, review(this.ledger, requestOf(service, this.ledger)).kept))
       yield null
     }
     this.#wake()
@@ -135,8 +195,11 @@ export class Allocator<One extends Applicant> {
       // An address that it cannot keep is not replaced: nobody would be told of the new one.
       const keeps = lease?.ips.join() === service.ingress.map(({ ip }) => ip).join()
       this.#waiting.free(keeps ? freed : this.ledger.release(service.key))
+      this.#waiting.free(this.ledger.reserve(service.key, keeps ? [] : addressesOf(service)))
       return null
     }
+    this.#waiting.free(this.ledger.reserve(service.key, []))
+    this.#unnoticed.add(service.key)
     applicant.said = new Set(events.map(wordsOf))
     if (!isWritten(service, lease)) applicant.service = withHolding(service, lease ?? { ips: [], pool: null })
     this.#waiting.set(applicant.service, waitsFor)

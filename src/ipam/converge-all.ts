@@ -57,7 +57,7 @@ function* keep(turn: Turn, services: readonly Service[]): Generator<ServedServic
       others.push(service) // `serve` reviews it
       continue
     }
-    const request = requestOf(service)
+    const request = requestOf(service, ledger)
     const found = review(ledger, request)
     if (found.kept && !lacksSecond(request, found.kept)) {
       yield decided(turn, service, settle(ledger, request, found))
@@ -109,7 +109,7 @@ function* serve(ledger: Ledger, services: readonly Service[]): Generator<ServedS
   const open: [Request, Verdict][] = []
   let isCrowded = false
   for (const service of services) {
-    const request = requestOf(service)
+    const request = requestOf(service, ledger)
     const verdict = settle(ledger, request, review(ledger, request))
     const isRefused = open.length > 0 && !verdict.lease && verdict.waitsFor.length > 0
     const isOpen = isRefused || (verdict.lease !== null && prefersTwo(request))

@@ -51,7 +51,7 @@ export function postpone({ key, type, ingress }: Service, obstacle: string): Ver
 
 /** Decides on a Service and books the result. Needs a valid configuration. */
 export function converge(ledger: Ledger, service: Service): Verdict {
-  const request = requestOf(service)
+  const request = requestOf(service, ledger)
   return settle(ledger, request, review(ledger, request))
 }
 

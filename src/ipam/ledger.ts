@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { isDeepStrictEqual } from 'node:util'
-import { type Family, formatIp, type Ip, sameIp } from '../lib/ip.ts'
+import { type Family, formatIp, type Ip, parseIp, sameIp } from '../lib/ip.ts'
 import type { Pool } from '../model/pool.ts'
 import { PoolIndex } from '../model/pool-index.ts'
+import { AddressLists } from './address-lists.ts'
 import { isBuggy } from './ranges.ts'
 import { Room } from './room.ts'
 import type { SharingConflict, Terms } from './sharing.ts'
@@ -38,6 +39,8 @@ export class Ledger {
   #index = new PoolIndex([])
   #rooms: ReadonlyMap<string, Rooms> = new Map()
   #holdings = new Map<string, Holding>()
+  /** Also addresses of no pool: a later pool may have them. */
+  readonly #reserved = new AddressLists()
 
   constructor(pools: readonly Pool[]) {
     this.setPools(pools)
@@ -60,6 +63,7 @@ export class Ledger {
       if (!pool || (pool.avoidBuggyIps && ips.some(isBuggy))) continue
       this.#enter(service, { ips, terms, lease: { pool: pool.name, ips: lease.ips } })
     }
+    for (const { room, bits } of this.#placed(this.#reserved.addresses())) room.reserve(bits)
   }
 
   /** Sorted by name. */
@@ -142,6 +146,29 @@ export class Ledger {
     return [holding.lease.pool]
   }
 
+  /**
+   * Sets the addresses (canonical text) that stand in the status of `service` without a lease, because another program
+   * wrote them. They count as assigned and are offered to nobody. Returns the pools where room was freed.
+   */
+  reserve(service: string, addresses: readonly string[]): readonly string[] {
+    const { added, removed } = this.#reserved.set(service, addresses)
+    for (const { room, bits } of this.#placed(added)) room.reserve(bits)
+    const freed = this.#placed(removed)
+    for (const { room, bits } of freed) room.unreserve(bits)
+    return freed.map(({ pool }) => pool)
+  }
+
+  /** A Service other than `except` that has reserved the address (canonical text). */
+  reserverOf(address: string, except: string): string | undefined {
+    return this.#reserved.first(address, except)
+  }
+
+  /** The Services whose lease has the address. */
+  holdersOf(address: string): Iterable<string> {
+    const [found] = this.#placed([address])
+    return found?.room.usersOf(found.bits) ?? []
+  }
+
   /** Counters of every pool, by name. */
   counters(): PoolCounters[] {
     return this.#pools.map(({ name }) => {
@@ -153,6 +180,16 @@ export class Ledger {
         assignedIPv6: ipv6.assigned,
         availableIPv6: ipv6.capacity - ipv6.assigned,
       }
+    })
+  }
+
+  /** Those of these addresses that a pool can assign. */
+  #placed(addresses: Iterable<string>): Readonly<{ pool: string; room: Room; bits: bigint }>[] {
+    return [...addresses].flatMap((address) => {
+      const ip = parseIp(address)
+      const pool = ip && this.#index.find(ip)
+      if (!ip || !pool || (pool.avoidBuggyIps && isBuggy(ip))) return []
+      return { pool: pool.name, room: this.#roomsOf(pool.name)[ip.family], bits: ip.bits }
     })
   }
 

@@ -173,6 +173,12 @@ export function addressAvoided(ip: Ip, pool: string): Refusal {
   return { code: 'addressAvoided', message }
 }
 
+/** Another program has written the address into the status of `user`. */
+export function addressReserved(address: string, user: string): Refusal {
+  const message = `address also in use by ${user}: another program has written ${address} into its status; ask for another address`
+  return { code: 'addressInUse', message }
+}
+
 /** Other Services already use the address; `service` asks for it under `terms`. */
 export function addressTaken(
   service: string,

@@ -4,7 +4,9 @@ import { annotation } from '../model/annotations.ts'
 import { FLEET_ADDRESS } from '../model/fleet.ts'
 import type { Service } from '../model/service.ts'
 import { quote } from '../model/wording.ts'
+import { addressesIn } from './address-lists.ts'
 import { type Stack, stackOf } from './family.ts'
+import type { Ledger } from './ledger.ts'
 import type { Refusal } from './refusal.ts'
 import { type Terms, termsOf } from './sharing.ts'
 
@@ -22,15 +24,33 @@ export type Request = Readonly<{
   stack: Stack | null
 }>
 
-/** Reads what a Service asks for. An invalid list of addresses becomes a refusal in `wanted`. */
-export function requestOf(service: Service): Request {
+/**
+ * Reads what a Service asks for. An invalid list of addresses becomes a refusal in `wanted`. Without `pools`,
+ * spec.externalIPs asks for nothing.
+ */
+export function requestOf(service: Service, pools?: Pick<Ledger, 'poolAt'>): Request {
+  const wanted = wantedIps(service)
   return {
     service,
     pool: annotation(service, 'address-pool') ?? '',
-    wanted: wantedIps(service),
+    wanted: pools && isOpen(wanted) ? externalWish(service, pools) : wanted,
     terms: termsOf(service),
     stack: service.headless ? null : stackOf(service.clusterFamilies),
   }
+}
+
+/** Whether the Service leaves the choice of its addresses to us. */
+export function isOpen(wanted: Wanted): boolean {
+  return wanted.ok && wanted.ips.length === 0
+}
+
+/** Those of spec.externalIPs that are in a pool with allowExternalIPs. */
+function externalWish({ externalIps }: Service, pools: Pick<Ledger, 'poolAt'>): Wanted {
+  const allowed = addressesIn(externalIps).filter((address) => {
+    const ip = parseIp(address)
+    return ip && pools.poolAt(ip)?.allowExternalIps
+  })
+  return allowed.length === 0 ? { ok: true, ips: [] } : parseList(allowed, 'spec.externalIPs')
 }
 
 /** A GlobalService asks for the address that clusters share. The Service itself may ask for the same one. */

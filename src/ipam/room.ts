@@ -15,6 +15,9 @@ export class Room {
   readonly capacity: bigint
   readonly #free: FreeRanges
   readonly #usages = new Map<bigint, Usage>()
+  /** Addresses that are not free although they may have no user (`Ledger.reserve`). */
+  readonly #reserved = new Set<bigint>()
+  #assigned = 0n
   /** By `key` of the terms, and once more by the sharing key alone (`anyTerms`). */
   readonly #shared = new Map<string, SharedAddresses>()
 
@@ -24,16 +27,17 @@ export class Room {
     this.#free = new FreeRanges(pool, family)
   }
 
-  /** The number of different addresses in use; a shared one counts once. */
+  /** The number of different addresses in use or reserved; a shared one counts once. */
   get assigned(): bigint {
-    return BigInt(this.#usages.size)
+    return this.#assigned
   }
 
   /** The first address in the order of the pool that is free, or in use by Services that share it on these terms. */
   firstUsable(terms: Terms): Ip | null {
     const free = this.#free.firstFree()
     const shared = this.#shared.get(terms.key)?.firstWithout(terms.ports) ?? null
-    const position = shared !== null && (free === null || shared < free) ? shared : free
+    const isOpen = shared !== null && !this.#reserved.has(this.#free.addressAt(shared))
+    const position = isOpen && (free === null || shared < free) ? shared : free
     return position === null ? null : { family: this.family, bits: this.#free.addressAt(position) }
   }
 
@@ -48,12 +52,28 @@ export class Room {
     return this.#usages.get(bits)?.conflict(service, terms) ?? null
   }
 
+  usersOf(bits: bigint): Iterable<string> {
+    return this.#usages.get(bits)?.keys() ?? []
+  }
+
+  /** Keeps an address that is not reserved yet from being offered. */
+  reserve(bits: bigint): void {
+    if (!this.#usages.has(bits)) this.#take(bits)
+    this.#reserved.add(bits)
+  }
+
+  /** Ends the reservation of the address. */
+  unreserve(bits: bigint): void {
+    this.#reserved.delete(bits)
+    if (!this.#usages.has(bits)) this.#giveBack(bits)
+  }
+
   /** Makes `service` a user of the address. It must not be one yet. */
   add(bits: bigint, service: string, terms: Terms): void {
     const position = this.#free.positionOf(bits)
     let usage = this.#usages.get(bits)
     if (!usage) {
-      this.#free.take(position)
+      if (!this.#reserved.has(bits)) this.#take(bits)
       usage = new Usage()
       this.#usages.set(bits, usage)
     }
@@ -73,11 +93,21 @@ export class Room {
     const isLast = usage.users === 0
     if (isLast) {
       this.#usages.delete(bits)
-      this.#free.giveBack(position)
+      if (!this.#reserved.has(bits)) this.#giveBack(bits)
     }
     if (terms.key === '') return
     this.#vacate(terms.key, { position, ports: terms.ports, isLast })
     this.#vacate(anyTerms(terms), { position, ports: [], isLast })
+  }
+
+  #take(bits: bigint): void {
+    this.#free.take(this.#free.positionOf(bits))
+    this.#assigned++
+  }
+
+  #giveBack(bits: bigint): void {
+    this.#free.giveBack(this.#free.positionOf(bits))
+    this.#assigned--
   }
 
   #vacate(key: string, { position, ports, isLast }: Left): void {

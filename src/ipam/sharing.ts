@@ -55,6 +55,11 @@ export class Usage {
     return this.#users.size
   }
 
+  /** The keys of the users. */
+  keys(): Iterable<string> {
+    return this.#users.keys()
+  }
+
   /** Why `service` may not use this address together with the others; null: it may. It never conflicts with itself. */
   conflict(service: string, terms: Terms): SharingConflict | null {
     const theirs = this.#termsOfOthers(service)

@@ -83,6 +83,7 @@ function queueOf(service: Service, pools: readonly string[]): string {
     service.ipFamilyPolicy,
     service.ipFamilies[0] ?? '',
     wanted.ok ? wanted.ips.map(formatIp) : [],
+    service.externalIps,
     service.ingress.map(({ ip }) => ip),
     terms.key,
     terms.key === '' ? [] : terms.ports,

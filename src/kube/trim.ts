@@ -7,7 +7,7 @@
  * Nothing is validated here. A field of the wrong type is kept, and the model reports it with its name.
  */
 
-import { type KubeObject, type ObjectMeta, REPLACES } from '../lib/object.ts'
+import { type KubeObject, MOST_EXTERNAL_IPS, type ObjectMeta, REPLACES } from '../lib/object.ts'
 import { type Fields, isRecord } from '../lib/unchecked.ts'
 import type { Resource } from './resource.ts'
 import { Strings } from './strings.ts'
@@ -56,7 +56,7 @@ const WITHOUT_IDENTITY: ReadonlySet<string> = new Set(['EndpointSlice', 'Namespa
 /** Fields of a Service's spec that are not read. */
 const SERVICE_UNREAD: ReadonlySet<string> = new Set(
   (
-    'allocateLoadBalancerNodePorts externalIPs externalName internalTrafficPolicy loadBalancerSourceRanges ' +
+    'allocateLoadBalancerNodePorts externalName internalTrafficPolicy loadBalancerSourceRanges ' +
     'publishNotReadyAddresses sessionAffinity sessionAffinityConfig trafficDistribution'
   ).split(' '),
 )
@@ -158,6 +158,7 @@ function serviceSpec(spec: unknown, strings: Strings): unknown {
   const read = Object.entries(spec).filter(([key]) => !SERVICE_UNREAD.has(key))
   return Object.fromEntries(
     read.map(([key, value]) => {
+      if (key === 'externalIPs' && Array.isArray(value)) return [key, value.slice(0, MOST_EXTERNAL_IPS)]
       if (key === 'selector') return [key, sharedTexts(value, strings)]
       return [
         key,

@@ -111,3 +111,6 @@ export interface ObjectSink {
 
 /** The annotation with which an IPAddressPool or a BGPPeer names the objects that it replaces (model/replaces.ts). */
 export const REPLACES = 'metallb.io/replaces'
+
+/** How many entries of a Service's spec.externalIPs are read. A tenant can write any number; a Gateway has 16 at most. */
+export const MOST_EXTERNAL_IPS = 16

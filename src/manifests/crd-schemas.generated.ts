@@ -619,6 +619,15 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
             "type": "string"
            }
           },
+          "allowExternalIPs": {
+           "type": "boolean"
+          },
+          "announceClasses": {
+           "type": "array",
+           "items": {
+            "type": "string"
+           }
+          },
           "autoAssign": {
            "type": "boolean",
            "default": true

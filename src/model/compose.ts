@@ -88,5 +88,6 @@ export function composeModel({ objects, unusable }: Given, before: Valid, scope:
 
 /** All that is known of a pool that cannot be read. */
 function bare(name: string): Pool {
-  return { name, labels: {}, blocks: [], autoAssign: false, avoidBuggyIps: false, allocation: null }
+  const off = { autoAssign: false, avoidBuggyIps: false, allowExternalIps: false }
+  return { name, labels: {}, blocks: [], ...off, announceClasses: [], allocation: null }
 }

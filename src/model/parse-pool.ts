@@ -45,6 +45,8 @@ export function parsePool(object: KubeObject, namespaces: ReadonlyMap<string, La
     blocks,
     autoAssign: spec.autoAssign ?? true,
     avoidBuggyIps: spec.avoidBuggyIPs ?? false,
+    allowExternalIps: spec.allowExternalIPs ?? false,
+    announceClasses: spec.announceClasses ?? [],
     allocation: spec.serviceAllocation ? parseAllocation(spec.serviceAllocation, namespaces, reporter) : null,
   }
   return { pool, positions }

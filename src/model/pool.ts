@@ -27,6 +27,10 @@ export type Pool = Readonly<{
   autoAssign: boolean
   /** Never assign IPv4 x.x.x.0 and x.x.x.255. */
   avoidBuggyIps: boolean
+  /** An address of the pool in spec.externalIPs of a Service is a request for it. */
+  allowExternalIps: boolean
+  /** Classes that are not ours, whose Services are announced if they have an address of the pool. */
+  announceClasses: readonly string[]
   /** Not null: the pool is pinned, and not assigned to other Services automatically. */
   allocation: Allocation | null
 }>

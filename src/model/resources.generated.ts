@@ -330,6 +330,10 @@ export type GlobalServiceStatus = Readonly<{
 export type IPAddressPoolSpec = Readonly<{
   /** Prefixes (192.0.2.0/24) and ranges (192.0.2.10-192.0.2.20, with both ends), IPv4 and IPv6. Services get the addresses in this order. An address may be in one pool only. */
   addresses: readonly string[]
+  /** Whether an address of this pool in spec.externalIPs of a Service is a request for it, like the annotation metallb.io/loadBalancerIPs. Envoy Gateway asks in this way. Not in MetalLB. Default: false. */
+  allowExternalIPs?: boolean
+  /** Values of loadBalancerClass whose Services are announced if another program gives them an address of this pool, as NGINX Gateway Fabric does. serviceAllocation does not limit them. Not in MetalLB. Default: none. */
+  announceClasses?: readonly string[]
   /** Whether Services get addresses of this pool without asking for it. If false, only Services that name the pool, or one of its addresses, get one. Default: true. */
   autoAssign?: boolean
   /** Do not use IPv4 addresses that end in .0 or .255, because some old devices cannot reach them. Default: false. */

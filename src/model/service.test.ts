@@ -57,6 +57,7 @@ test('a Service as an API server shows it', () => {
       externalTrafficPolicy: 'Local',
       podSelector: { app: 'web' },
       ports: [{ protocol: 'UDP', port: 53 }],
+      externalIps: [],
       loadBalancerIp: '192.0.2.9',
       healthCheckNodePort: 30001,
       ingress: [{ ip: '192.0.2.1' }, { ip: '' }],
@@ -201,6 +202,9 @@ const CLASSES: readonly (readonly [readonly string[], string | undefined, boolea
   [[], 'metallb.iox/internal', false],
   [['a'], undefined, false],
   [['a'], 'a', true],
+  [['none', 'a'], undefined, true],
+  [['none', 'a'], 'a', true],
+  [['none', 'a'], 'metallb.io/internal', false],
   [['a', 'b'], 'b', true],
   [['a'], 'metallb.io/internal', false],
 ]

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 import { type Family, otherFamily, parseIp } from '../lib/ip.ts'
-import { type KubeObject, refOf } from '../lib/object.ts'
+import { type KubeObject, MOST_EXTERNAL_IPS, refOf } from '../lib/object.ts'
 import type { Problem } from '../lib/problem.ts'
 import { fieldsOf } from '../lib/unchecked.ts'
 import { nameIn, PREFIX, WRITTEN } from './annotations.ts'
 import { FLEET_ADDRESS, FLEET_RANK } from './fleet.ts'
+import type { PoolIndex } from './pool-index.ts'
 import { ObjectProblems, Section } from './read.ts'
 import type { Labels } from './selector.ts'
+import { quote } from './wording.ts'
 
 export type ServicePort = Readonly<{ protocol: string; port: number }>
 
@@ -48,6 +50,8 @@ export type Service = AnnouncedService &
     ports: readonly ServicePort[]
     /** Deprecated spec.loadBalancerIP; '': unset. */
     loadBalancerIp: string
+    /** The first MOST_EXTERNAL_IPS of spec.externalIPs, as unchecked text. */
+    externalIps: readonly string[]
   }>
 
 export type ParsedService = { ok: true; service: Service } | { ok: false; problems: Problem[] }
@@ -56,6 +60,7 @@ const TYPES = ['ClusterIP', 'NodePort', 'LoadBalancer', 'ExternalName'] as const
 const PROTOCOLS = ['TCP', 'UDP', 'SCTP'] as const
 const TRAFFIC_POLICIES = ['Cluster', 'Local'] as const
 const POLICIES = ['SingleStack', 'PreferDualStack', 'RequireDualStack'] as const
+const NO_ADDRESSES: readonly string[] = Object.freeze([])
 
 /**
  * Reads a Service. `fillDefaults`: it comes from a file, so the defaults of the API server are added (cluster IPs of
@@ -84,6 +89,7 @@ export function parseService(object: KubeObject, { fillDefaults }: { fillDefault
     podSelector: spec.labels('selector'),
     ports,
     loadBalancerIp: spec.string('loadBalancerIP') ?? '',
+    externalIps: spec.has('externalIPs') ? spec.strings('externalIPs').slice(0, MOST_EXTERNAL_IPS) : NO_ADDRESSES,
     healthCheckNodePort: spec.optionalPort('healthCheckNodePort'),
     ingress: status
       .section('loadBalancer')
@@ -99,7 +105,7 @@ const CONTROLLER_ANNOTATIONS: ReadonlySet<string> = new Set([WRITTEN, 'address-p
 const FLEET_ANNOTATIONS: ReadonlySet<string> = new Set([FLEET_ADDRESS, FLEET_RANK])
 /** Fields of spec and status that only the controller reads. */
 const CONTROLLER_FIELDS: ReadonlySet<string> = new Set(
-  'ipFamilyPolicy ipFamilies clusterIP clusterIPs selector ports loadBalancerIP conditions'.split(' '),
+  'ipFamilyPolicy ipFamilies clusterIP clusterIPs selector ports loadBalancerIP externalIPs conditions'.split(' '),
 )
 
 /**
@@ -127,13 +133,34 @@ function announcedPart(section: unknown): object {
   return Object.fromEntries(Object.entries(fieldsOf(section)).filter(([field]) => !CONTROLLER_FIELDS.has(field)))
 }
 
+/** In a list of classes, this word stands for Services without a class. */
+export const NO_CLASS = 'none'
+
 /**
  * Whether this Service is ours to handle. `classes` are those of --lb-class. Without any, Services with no class and
  * with a class under metallb.io/ are ours.
  */
-export function handles(classes: readonly string[], { loadBalancerClass }: Service): boolean {
-  if (classes.length > 0) return loadBalancerClass !== null && classes.includes(loadBalancerClass)
+export function handles(classes: readonly string[], { loadBalancerClass }: AnnouncedService): boolean {
+  if (classes.length > 0) return classes.includes(loadBalancerClass ?? NO_CLASS)
   return loadBalancerClass === null || loadBalancerClass.startsWith(PREFIX)
+}
+
+/**
+ * A Service that is not ours, with those of its addresses that speakers announce: the ones in the first pool that lists
+ * its class in announceClasses. Null if it has none.
+ */
+export function listedPart<One extends AnnouncedService>(service: One, pools: Pick<PoolIndex, 'find'>): One | null {
+  const placed = service.ingress.map(({ ip: text }) => {
+    const ip = parseIp(text)
+    return ip && pools.find(ip)
+  })
+  const listing = placed.find((pool) => pool?.announceClasses.includes(service.loadBalancerClass ?? NO_CLASS))
+  return listing ? { ...service, ingress: service.ingress.filter((_, at) => placed[at] === listing) } : null
+}
+
+/** The class of a Service in a sentence: `class example.com/lb`, or `no class`. */
+export function classOf({ loadBalancerClass }: AnnouncedService): string {
+  return loadBalancerClass === null ? 'no class' : `class ${quote(loadBalancerClass)}`
 }
 
 type Families = Pick<Service, 'ipFamilyPolicy' | 'ipFamilies' | 'clusterFamilies' | 'headless'>

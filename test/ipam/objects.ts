@@ -12,7 +12,8 @@ import type { Service } from '../../src/model/service.ts'
 /** A pool of blocks like `192.0.2.0/28` or `192.0.2.1-192.0.2.9`, separated by blanks. */
 export function pool(name: string, addresses: string, fields: Partial<Pool> = {}): Pool {
   const blocks = addresses === '' ? [] : addresses.split(' ').map(block)
-  return { name, labels: {}, blocks, autoAssign: true, avoidBuggyIps: false, allocation: null, ...fields }
+  const usual = { autoAssign: true, avoidBuggyIps: false, allowExternalIps: false, announceClasses: [] }
+  return { name, labels: {}, blocks, ...usual, allocation: null, ...fields }
 }
 
 function block(text: string): AddressBlock {
@@ -63,6 +64,7 @@ export function service(key: string, fields: Partial<Service> = {}): Service {
     podSelector: {},
     ports: [{ protocol: 'TCP', port: 80 }],
     loadBalancerIp: '',
+    externalIps: [],
     healthCheckNodePort: null,
     ingress: [],
     ...fields,

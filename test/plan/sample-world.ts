@@ -34,6 +34,7 @@ export function service(fields: Partial<Service> & { ips?: readonly string[] } =
     podSelector: {},
     ports: [{ protocol: 'TCP', port: 80 }],
     loadBalancerIp: '',
+    externalIps: [],
     healthCheckNodePort: null,
     ingress: ips.map((ip) => ({ ip })),
     ...rest,
@@ -72,7 +73,16 @@ export function pool(name: string, ...prefixes: string[]): Pool {
     if (!cidr) throw new TypeError(`"${text}" is not a prefix`)
     return { text: formatCidr(cidr), range: rangeOf(cidr) }
   })
-  return { name, labels: {}, blocks, autoAssign: true, avoidBuggyIps: false, allocation: null }
+  return {
+    name,
+    labels: {},
+    blocks,
+    autoAssign: true,
+    avoidBuggyIps: false,
+    allowExternalIps: false,
+    announceClasses: [],
+    allocation: null,
+  }
 }
 
 export function l2Ad(nodes: Iterable<string>, fields: Partial<L2Advertisement> = {}): L2Advertisement {

@@ -20,7 +20,7 @@ const WORLDS: readonly (readonly [string, string, string, 0 | 1])[] = [
     1,
   ],
   [
-    'live state counts; another class is not handled and counts in no pool; headless; an invalid request',
+    'live state counts; another class is not handled but its address counts; headless; an invalid request',
     'live-state',
     'live-state.yaml',
     1,

@@ -336,20 +336,20 @@ export const ALLOCATION_RULES = [
     [
       'first-shared',
       'of what may be shared and what is free, the first address in order is given',
-      'shared !== null && (free === null || shared < free) ? shared : free',
+      'isOpen && (free === null || shared < free) ? shared : free',
       'free ?? shared',
     ],
     [
       'counted-once',
       'a shared address counts as one in use',
-      'BigInt(this.#usages.size)',
-      'BigInt([...this.#usages.values()].reduce((sum, { users }) => sum + users, 0))',
+      'return this.#assigned',
+      'return BigInt([...this.#usages.values()].reduce((sum, { users }) => sum + users, 0))',
     ],
     [
       'deleted-frees',
       'the address of a deleted Service goes to one that waits',
-      'this.#free.giveBack(position)',
-      'void position',
+      'this.#free.giveBack(this.#free.positionOf(bits))',
+      'void bits',
     ],
   ]),
 ]

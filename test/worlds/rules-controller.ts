@@ -50,13 +50,13 @@ export const CONTROLLER_RULES = [
     [
       'flag-excludes-none',
       'with a class asked for, a Service without class is not ours',
-      'return loadBalancerClass !== null && classes.includes(loadBalancerClass)',
+      'return classes.includes(loadBalancerClass ?? NO_CLASS)',
       'return loadBalancerClass === null || classes.includes(loadBalancerClass)',
     ],
     [
       'flag-must-equal',
       'with a class asked for, a Service of another class is not ours',
-      'return loadBalancerClass !== null && classes.includes(loadBalancerClass)',
+      'return classes.includes(loadBalancerClass ?? NO_CLASS)',
       'return loadBalancerClass !== null',
     ],
     [

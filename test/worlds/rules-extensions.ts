@@ -12,6 +12,23 @@ export const EXTENSION_RULES = [
       'return loadBalancerClass === null || loadBalancerClass.startsWith(PREFIX)',
       'return loadBalancerClass === null',
     ],
+    [
+      'class-listed',
+      'a Service of another class is announced only if its pool lists the class',
+      'pool?.announceClasses.includes(service.loadBalancerClass ?? NO_CLASS)',
+      'pool !== undefined',
+    ],
+  ]),
+  ...rulesIn(AREA, 'src/ipam/allocator.ts', [
+    [
+      'reserved',
+      'the address of a Service of another class is given to nobody else',
+      'this.ledger.reserve(service.key, addressesOf(service))',
+      'this.ledger.reserve(service.key, [])',
+    ],
+  ]),
+  ...rulesIn(AREA, 'src/ipam/request.ts', [
+    ['external-allowed', 'externalIPs are a request only if the pool allows it', '?.allowExternalIps', ''],
   ]),
   ...rulesIn(AREA, 'src/programs/flags/flag.ts', [
     ['class-list', 'several classes may be asked for', ".split(',')", ".split(';')"],

@@ -34,7 +34,7 @@ export const SENTENCES: Readonly<Record<string, string>> = {
   'reach-first': 'in a first step there is none before, so nothing is announced that way',
   handled: 'handled is false for another loadBalancerClass',
   'pool-null': 'pool is null where there is no address, and for addresses outside every pool',
-  'other-class-uncounted': 'what a Service of another class holds counts in no pool',
+  'other-class-counted': 'what a Service of another class holds counts as assigned, and is given to nobody else',
   'refusal-invalid': 'refusal is non-null also where the request is invalid and the address is kept',
   'events-last-step': 'events are those of the last step',
   'events-once': 'each reason once',

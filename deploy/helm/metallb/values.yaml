@@ -12,7 +12,8 @@ imagePullSecrets: []
 
 nameOverride: ""
 fullnameOverride: ""
-# Values of spec.loadBalancerClass to handle, separated by commas. Without it: no class, and all under metallb.io/.
+# Values of spec.loadBalancerClass to handle, separated by commas; `none` stands for Services without a class.
+# Without it: no class, and all under metallb.io/.
 loadBalancerClass: ""
 
 rbac:

@@ -58,7 +58,7 @@ const COMMANDS: Programs = {
     flags: {
       ...NAMESPACE,
       'lb-class': wordList({
-        help: 'loadBalancerClasses to handle, by commas; without it: none, and all under metallb.io/',
+        help: 'loadBalancerClasses to handle, by commas, and none for no class; without it: none, and all under metallb.io/',
         initial: [],
       }),
       strict: toggle({ help: 'exit with status 1 for warnings, too', initial: false }),

@@ -312,7 +312,7 @@ test('a Service of another class is not written, and its address is given to nob
     [],
   )
   assert.deepEqual([ipsOf('web'), ipsOf('x')], [['192.0.2.11'], []])
-  api.delete(other)
+  api.delete('Service', 'default', 'other')
   await controller.settled()
   assert.deepEqual(ipsOf('x'), ['192.0.2.10'])
   await controller.stop()

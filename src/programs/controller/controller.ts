@@ -74,7 +74,7 @@ export type ControllerView = Readonly<{
   >
   /** What the objects in the API say about pools, also while another controller leads. */
   statuses: Pick<Statuses, 'get'>
-  services: Pick<Services, 'values' | 'get'>
+  services: Pick<Services, 'values' | 'get' | 'foreign'>
   allocations: Allocations
 }>
 

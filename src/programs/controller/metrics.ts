@@ -35,8 +35,10 @@ const GAUGES: readonly (readonly [string, string, Reading])[] = [
 /** The reasons of the condition metallb.io/Announced that are trouble. */
 const REASONS = [...SILENCE_REASONS, ...UNANNOUNCED_REASONS].filter((reason) => !isIntended(reason))
 
+type Counted = Readonly<{ services: Pick<ControllerView['services'], 'values' | 'get'> }>
+
 /** Registers which Services are in trouble, and how many no node announces. Only the leader knows, so others have no series. */
-export function registerServiceMetrics(metrics: Metrics, view: Pick<ControllerView, 'leads' | 'services'>): void {
+export function registerServiceMetrics(metrics: Metrics, view: Pick<ControllerView, 'leads'> & Counted): void {
   metrics
     .gauge('metallb_services_unannounced', 'Services whose address no node announces, by reason.', ['reason'])
     .readFrom(function* () {
@@ -61,7 +63,7 @@ export function registerServiceMetrics(metrics: Metrics, view: Pick<ControllerVi
 type Trouble = Readonly<Record<'service' | 'condition' | 'reason', string>>
 
 /** The conditions of Services that are False, unless that is intended. */
-function* troubles({ services }: Pick<ControllerView, 'services'>): Generator<Trouble> {
+function* troubles({ services }: Counted): Generator<Trouble> {
   for (const { service, held } of services.values()) {
     const { condition, announced } = held
     if (condition?.status === 'False') {

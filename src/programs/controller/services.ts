@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The Services that this controller handles, as the source reports them, and the pending write of each. Every replica
- * keeps them; only the leader decides on them (term.ts).
+ * keeps them; only the leader decides on them (term.ts). LoadBalancers of other classes are kept apart: their addresses
+ * count, but their status is never written.
  */
 import { isDeepStrictEqual } from 'node:util'
 import type { Applicant } from '../../ipam/allocator.ts'
@@ -31,16 +32,21 @@ export type ServiceEntry = Applicant & {
   isWritten: boolean
 }
 
+/** A LoadBalancer of a class that is not ours. */
+export type ForeignEntry = Readonly<{ service: Service; uid: string | undefined }>
+
 /**
- * Effect of an event on one of our Services; `key` is namespace/name. `same`: it only repeats what we wrote.
+ * Effect of an event on a Service; `key` is namespace/name. `same`: it only repeats what we wrote. `gone`: it is no
+ * longer ours. `foreign`: one of another class has changed or is deleted.
  * `isCorrected`: somebody else has replaced the addresses that we wrote.
  */
-export type ServiceChange = Readonly<{ key: string; type: 'changed' | 'same' | 'gone'; isCorrected?: true }>
+export type ServiceChange = Readonly<{ key: string; type: 'changed' | 'same' | 'gone' | 'foreign'; isCorrected?: true }>
 
 export class Services {
   readonly #classes: readonly string[]
   readonly #fillDefaults: boolean
   readonly #entries = new Map<string, ServiceEntry>()
+  readonly #foreign = new Map<string, ForeignEntry>()
   readonly #problems = new Map<string, readonly Problem[]>()
 
   constructor({ classes, fillDefaults }: { classes: readonly string[]; fillDefaults: boolean }) {
@@ -64,12 +70,17 @@ export class Services {
     return this.#entries.values()
   }
 
+  /** The LoadBalancers of other classes, by key. */
+  get foreign(): ReadonlyMap<string, ForeignEntry> {
+    return this.#foreign
+  }
+
   /** Problems of Services that cannot be read. */
   problems(): readonly Problem[] {
     return [...this.#problems.values()].flat()
   }
 
-  /** Takes an event; returns null if it concerns none of our Services. */
+  /** Takes an event; returns null if it changes nothing that is kept here. */
   take({ type, object }: ObjectEvent): ServiceChange | null {
     if (object.kind !== 'Service') return null
     const key = `${object.metadata.namespace}/${object.metadata.name}`
@@ -78,7 +89,7 @@ export class Services {
     if (!parsed.ok) return this.#takeUnreadable(object, key, parsed.problems)
     this.#problems.delete(key)
     const isOurs = parsed.service.type !== 'LoadBalancer' || handles(this.#classes, parsed.service)
-    return isOurs ? this.#remember(object, parsed.service, true) : this.#forget(key)
+    return isOurs ? this.#remember(object, parsed.service, true) : this.#keepForeign(object, parsed.service)
   }
 
   /** Forgets pending writes, when this controller no longer leads. What the API server reports counts again. */
@@ -93,10 +104,19 @@ export class Services {
   #takeUnreadable(object: KubeObject, key: string, problems: readonly Problem[]): ServiceChange | null {
     const known = this.#entries.get(key)
     const service = known?.readable ? null : standInFor(object)
-    const isStandIn = service !== null && handles(this.#classes, service)
-    const change = isStandIn ? this.#remember(object, service, false) : known?.readable ? null : this.#forget(key)
+    const change = service ? this.#keepStandIn(object, service) : known?.readable ? null : this.#forget(key)
     this.#problems.set(key, problems)
     return change
+  }
+
+  #keepStandIn(object: KubeObject, service: Service): ServiceChange {
+    return handles(this.#classes, service) ? this.#remember(object, service, false) : this.#keepForeign(object, service)
+  }
+
+  #keepForeign({ metadata: { uid } }: KubeObject, service: Service): ServiceChange {
+    const { key } = service
+    this.#foreign.set(key, { service, uid })
+    return { key, type: this.#entries.delete(key) ? 'gone' : 'foreign' }
   }
 
   #remember(object: KubeObject, service: Service, readable: boolean): ServiceChange {
@@ -118,6 +138,7 @@ export class Services {
       isWritten: known?.isWritten === true && !isCorrected,
     }
     this.#entries.set(key, entry)
+    this.#foreign.delete(key)
     return { key, type: known && isEcho(known, entry) ? 'same' : 'changed', ...(isCorrected && { isCorrected }) }
   }
 
@@ -129,6 +150,7 @@ export class Services {
 
   #forget(key: string): ServiceChange | null {
     this.#problems.delete(key)
+    if (this.#foreign.delete(key)) return { key, type: 'foreign' }
     return this.#entries.delete(key) ? { key, type: 'gone' } : null
   }
 }

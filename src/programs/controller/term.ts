@@ -6,7 +6,7 @@
  * All decisions are made in one place (ipam/allocator.ts), synchronously; the writer carries them out and never delays
  * them. If a write fails because its object is outdated, the newer object is decided on again.
  */
-import { Allocator, type Decision } from '../../ipam/allocator.ts'
+import { Allocator, type Decision, type Notice } from '../../ipam/allocator.ts'
 import { ALLOCATED_FROM_POOL, type Verdict } from '../../ipam/converge.ts'
 import type { PoolCounters } from '../../ipam/ledger.ts'
 import { type ServiceEvent, warning } from '../../ipam/review.ts'
@@ -28,7 +28,7 @@ import { type Condition, desiredOf, differs, type Holding, holdingOf, writeOf, w
 import { Orphans } from './orphans.ts'
 import { type PacedStatus, PacedStatuses, type PacedStatusesOptions, poolStatus } from './paced-statuses.ts'
 import { Rivals } from './rivals.ts'
-import type { ServiceChange, ServiceEntry, Services } from './services.ts'
+import type { ForeignEntry, ServiceChange, ServiceEntry, Services } from './services.ts'
 import type { Statuses } from './statuses.ts'
 
 export type TermOptions = Pick<
@@ -74,6 +74,7 @@ export class Term {
     this.#log = new ServiceLog(log, clock)
     const isHeldBack = (service: Service) => this.#rivals?.has(service.key) || this.#orphans?.has(service) || false
     this.#allocator = new Allocator(services, isHeldBack)
+    for (const { service } of services.foreign.values()) this.#allocator.foreign(service)
     const { ledger } = this.#allocator
     const release = (keys: Iterable<string>) => {
       for (const key of keys) this.touch(key)
@@ -100,7 +101,13 @@ export class Term {
   take({ key, type, isCorrected }: ServiceChange, object: KubeObject): void {
     if (isCorrected) this.#rivals?.corrected(key, object)
     if (type === 'changed') this.#allocator.changed(key)
-    if (type !== 'gone') return
+    if (type === 'gone') this.#forget(key, object)
+    const foreign = this.#options.services.foreign.get(key)
+    if (foreign) this.#allocator.foreign(foreign.service)
+    else if (type === 'foreign') this.#allocator.gone(key)
+  }
+
+  #forget(key: string, object: KubeObject): void {
     this.#rivals?.forget(key)
     this.#allocator.gone(key)
     this.#log.released(key, holdingOf(object))
@@ -153,6 +160,11 @@ export class Term {
   /** Decides on all changes; may be interrupted at each yield. */
   *work(): Generator<void> {
     yield* this.#carryOutAll(this.#allocator.work())
+    for (const notice of this.#allocator.notices()) {
+      if (this.#ended) break
+      if (notice) this.#warn(notice)
+      yield
+    }
     if (!this.#ended) this.#orphans?.complete()
     this.#pacedStatuses.poke()
   }
@@ -203,9 +215,20 @@ export class Term {
     }
   }
 
+  #warn({ key, event }: Notice): void {
+    const { services } = this.#options
+    const [ours, foreign] = [services.get(key), services.foreign.get(key)]
+    if (ours) this.#tell(ours, event, {})
+    else if (foreign) this.#tellOf(foreign, event, {})
+  }
+
   #tell({ object, service }: ServiceEntry, event: ServiceEvent, more: LogFields): void {
-    const { uid } = object.metadata
-    this.#writer.event({ object: refOf(object), ...event, ...(uid === undefined ? {} : { uid }) })
+    this.#tellOf({ service, uid: object.metadata.uid }, event, more)
+  }
+
+  #tellOf({ service, uid }: ForeignEntry, event: ServiceEvent, more: LogFields): void {
+    const object = { kind: 'Service', namespace: service.namespace, name: service.name }
+    this.#writer.event({ object, ...event, ...(uid === undefined ? {} : { uid }) })
     this.#log.say(event, service.key, more)
   }
 

@@ -63,7 +63,7 @@ const SHARED = {
   ...COMMON,
   manifests: text({ help: 'take objects from this directory of YAML or JSON instead of a cluster', initial: '' }),
   'lb-class': wordList({
-    help: 'loadBalancerClasses to handle, by commas; without it: none, and all under metallb.io/',
+    help: 'loadBalancerClasses to handle, by commas, and none for no class; without it: none, and all under metallb.io/',
     initial: [],
   }),
   'pprof-bind-address': text({ help: 'MetalLB’s profiler', initial: '', idle: NO_PROFILER }),

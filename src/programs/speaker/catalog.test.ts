@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { pool } from '../../../test/ipam/objects.ts'
 import type { KubeObject } from '../../lib/object.ts'
+import { PoolIndex } from '../../model/pool-index.ts'
 import { Catalog } from './catalog.ts'
 
 const service = (name: string, spec: object = {}): KubeObject => ({
@@ -64,4 +66,14 @@ test('a Service that becomes a LoadBalancer later finds the endpoints that came 
 test('slices that say the same share what is kept of them', () => {
   const catalog = filled(service('web'), service('api'), slice('s', 'web', A), slice('t', 'api', A))
   assert.equal(catalog.get('default/web')?.endpoints, catalog.get('default/api')?.endpoints)
+})
+
+test('of a Service of another class, only the addresses in a pool that lists the class are known', () => {
+  const ingress = ['198.51.100.1', '192.0.2.1', '203.0.113.1'].map((ip) => ({ ip }))
+  const catalog = filled({ ...service('gw', { loadBalancerClass: 'other' }), status: { loadBalancer: { ingress } } })
+  const knownWith = (...announceClasses: string[]) => {
+    catalog.pools = new PoolIndex([pool('a', '198.51.100.0/24'), pool('b', '192.0.2.0/24', { announceClasses })])
+    return catalog.get('default/gw')?.service.ingress
+  }
+  assert.deepEqual([knownWith(), knownWith('third'), knownWith('other')], [undefined, undefined, [{ ip: '192.0.2.1' }]])
 })

@@ -3,7 +3,8 @@ import { isDeepStrictEqual } from 'node:util'
 import type { KubeObject, ObjectEvent } from '../../lib/object.ts'
 import type { Problem } from '../../lib/problem.ts'
 import { type Endpoint, parseEndpointSlice } from '../../model/endpoint.ts'
-import { type AnnouncedService, handles, parseService } from '../../model/service.ts'
+import { PoolIndex } from '../../model/pool-index.ts'
+import { type AnnouncedService, handles, listedPart, parseService } from '../../model/service.ts'
 
 /** `uid` is that of the Service, '' if a file has it. */
 export type Known = Readonly<{ service: AnnouncedService; uid: string; endpoints: readonly Endpoint[] }>
@@ -15,9 +16,15 @@ type Slice = Readonly<{ name: string; serving: readonly Endpoint[] }>
 const AS_IT_IS = { fillDefaults: false }
 const NO_SLICES: readonly Slice[] = []
 
-/** Our Services, with the endpoints of all their EndpointSlices. `apply` says which Services an event affects. */
+/**
+ * Our Services and those of the classes that pools list, with the endpoints of all their EndpointSlices. `apply` says
+ * which Services an event affects.
+ */
 export class Catalog {
+  /** The pools in use. After a change, plan all `keys` again. */
+  pools = new PoolIndex([])
   readonly #classes: readonly string[]
+  /** Also those of other classes that have an address: a pool may list their class later. */
   readonly #services = new Map<string, Readonly<{ service: AnnouncedService; uid: string }>>()
   readonly #problems = new Map<string, readonly Problem[]>()
   readonly #table = new ServingTable()
@@ -40,11 +47,13 @@ export class Catalog {
 
   get(key: string): Known | undefined {
     const found = this.#services.get(key)
-    if (!found) return undefined
+    const service =
+      found && (handles(this.#classes, found.service) ? found.service : listedPart(found.service, this.pools))
+    if (!found || !service) return undefined
     const slices = this.#slices.get(key) ?? NO_SLICES
     const [first, second] = slices
     const endpoints = first && !second ? first.serving : slices.flatMap(({ serving }) => serving)
-    return { ...found, endpoints }
+    return { service, uid: found.uid, endpoints }
   }
 
   keys(): Iterable<string> {
@@ -61,7 +70,7 @@ export class Catalog {
     this.#problems.delete(key)
     const parsed = present ? parseService(object, AS_IT_IS) : null
     if (parsed?.ok === false) this.#problems.set(key, parsed.problems)
-    else if (parsed && handles(this.#classes, parsed.service)) {
+    else if (parsed && (handles(this.#classes, parsed.service) || parsed.service.ingress.length > 0)) {
       this.#services.set(key, { service: parsed.service, uid: object.metadata.uid ?? '' })
     } else this.#services.delete(key)
     return key

@@ -1,4 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
+import { CLASH_CODES } from '../../ipam/clashes.ts'
+
 /** Codes of warnings that only `check` gives; docs/errors.md explains them. */
 export const CHECK_CODES = [
   'poolOverlapsNode',
@@ -20,6 +22,8 @@ export const CHECK_CODES = [
   'deprecatedVersion',
   'oldConfiguration',
   'addressAskedTwice',
+  'otherClass',
+  ...CLASH_CODES,
   'nothingFound',
 ] as const
 

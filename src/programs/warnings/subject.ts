@@ -19,6 +19,8 @@ export type Subject = Readonly<{
   objects: readonly KubeObject[]
   /** The readable Services of type LoadBalancer that we handle, by key. */
   services: readonly Service[]
+  /** The other readable Services: LoadBalancers of other classes, and any with spec.externalIPs. */
+  others?: readonly Service[]
   networks: readonly ClusterNetwork[]
   /** Kinds with an object that could not be used. If an object of such a kind seems missing, it may only be invalid. */
   unusable: ReadonlySet<string>

@@ -80,8 +80,9 @@ metadata:
     metallb.io/loadBalancerIPs: {{ $balancer.address | quote }}
 spec:
   type: LoadBalancer
-  {{- with .Values.loadBalancerClass }}
-  loadBalancerClass: {{ splitList "," . | first | trim }}
+  {{- $classes := splitList "," (nospace (.Values.loadBalancerClass | default "none")) }}
+  {{- if not (has "none" $classes) }}
+  loadBalancerClass: {{ first $classes }}
   {{- end }}
   selector:
     {{- include "metallb.selector" (list . "fleet") | nindent 4 }}

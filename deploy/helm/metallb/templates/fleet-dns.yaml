@@ -73,8 +73,9 @@ metadata:
     metallb.io/loadBalancerIPs: {{ $addresses | quote }}
 spec:
   type: LoadBalancer
-  {{- with .Values.loadBalancerClass }}
-  loadBalancerClass: {{ splitList "," . | first | trim }}
+  {{- $classes := splitList "," (nospace (.Values.loadBalancerClass | default "none")) }}
+  {{- if not (has "none" $classes) }}
+  loadBalancerClass: {{ first $classes }}
   {{- end }}
   selector:
     {{- include "metallb.selector" (list . "fleet") | nindent 4 }}

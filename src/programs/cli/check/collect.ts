@@ -2,7 +2,7 @@
 /** Collects all problems in a set of files, each once and with its place. */
 import { keyOfRef } from '../../../lib/object.ts'
 import type { Problem } from '../../../lib/problem.ts'
-import { textAt } from '../../../lib/unchecked.ts'
+import { listAt, textAt } from '../../../lib/unchecked.ts'
 import { comparePaths } from '../../../manifests/files.ts'
 import type { ManifestObjects } from '../../../manifests/objects.ts'
 import { draftModel } from '../../../model/load.ts'
@@ -13,6 +13,7 @@ import { selectorWarnings } from '../../warnings/selectors.ts'
 import type { CheckRule, ClusterNetwork, Subject } from '../../warnings/subject.ts'
 import { globalServicesIn, withFleetAddress } from '../global-services.ts'
 import { passedOverIn, seemsMissing } from '../passed-over.ts'
+import { clashWarnings } from './clashes.ts'
 import { deprecationWarnings } from './deprecations.ts'
 import { globalServiceWarnings } from './global-services.ts'
 import { requestWarnings } from './requests.ts'
@@ -24,6 +25,7 @@ const RULES: readonly CheckRule[] = [
   deprecationWarnings,
   globalServiceWarnings,
   requestWarnings,
+  clashWarnings,
 ]
 
 /** Maximum number of problems with the same code for one object, or for a file without objects. */
@@ -44,11 +46,13 @@ export function collectProblems(files: ManifestObjects, options: CollectOptions)
   const draft = draftModel(objects, { namespace: options.namespace })
   const parsed = parseServices(objects)
   const globalServices = globalServicesIn(objects)
+  const isOurs = (service: Service) => service.type === 'LoadBalancer' && handles(options.classes, service)
+  const others = parsed.services.filter((service) => !isOurs(service))
   const services = parsed.services
-    .filter((service) => handles(options.classes, service))
+    .filter(isOurs)
     .map((service) => withFleetAddress(service, globalServices))
     .toSorted((a, b) => (a.key < b.key ? -1 : 1))
-  const subject: Subject = { draft, objects, services, networks: options.networks, unusable }
+  const subject: Subject = { draft, objects, services, others, networks: options.networks, unusable }
   const warnings = RULES.flatMap((rule) => [...rule(subject)])
   const ofConfiguration = draft.problems.filter((problem) => !isFollowOn(problem, subject))
   const found = [...ofConfiguration, ...parsed.problems, ...globalServices.problems, ...warnings]
@@ -68,10 +72,11 @@ function parseServices(objects: Subject['objects']): { services: Service[]; prob
   const problems: Problem[] = []
   for (const object of objects) {
     if (object.kind !== 'Service' || object.apiVersion !== 'v1') continue
-    if (textAt(object.spec, 'type') !== 'LoadBalancer') continue
+    const isBalancer = textAt(object.spec, 'type') === 'LoadBalancer'
+    if (!isBalancer && listAt(object.spec, 'externalIPs').length === 0) continue
     const parsed = parseService(object, { fillDefaults: true })
     if (parsed.ok) services.push(parsed.service)
-    else problems.push(...parsed.problems)
+    else if (isBalancer) problems.push(...parsed.problems)
   }
   return { services, problems }
 }

@@ -3,10 +3,11 @@
  * Services that request what they can never get. The controller's own code decides on each Service alone, in an empty
  * ledger, so a refusal there does not end when addresses become free.
  */
+import { addressesOf } from '../../../ipam/address-lists.ts'
 import { converge } from '../../../ipam/converge.ts'
 import { Ledger } from '../../../ipam/ledger.ts'
 import type { Refusal } from '../../../ipam/refusal.ts'
-import { requestOf } from '../../../ipam/request.ts'
+import { type Request, requestOf } from '../../../ipam/request.ts'
 import { type SharingConflict, Usage } from '../../../ipam/sharing.ts'
 import { formatIp } from '../../../lib/ip.ts'
 import { type KubeObject, keyOf, keyOfObject } from '../../../lib/object.ts'
@@ -22,7 +23,7 @@ import { metallbObjects, type Subject, warning } from '../../warnings/subject.ts
 /** Warnings about the requests of Services, by key. If two request one address, the later one gets the warning. */
 export function* requestWarnings(subject: Subject): Generator<Problem> {
   const objects = new Map(subject.objects.map((object) => [keyOfObject(object), object]))
-  const ledger = poolsAreKnown(subject) ? new Ledger(subject.draft.model.pools) : null
+  const ledger = ledgerOf(subject)
   const isUncertain = uncertainty(subject)
   const usages = new Map<string, Usage>()
   for (const service of subject.services) {
@@ -33,8 +34,16 @@ export function* requestWarnings(subject: Subject): Generator<Problem> {
       const { code, message } = refusal
       yield warning(object, { field: fieldOf(service, code), code, message })
     }
-    if (!refusal) yield* askedTwice(service, object, usages)
+    if (!refusal) yield* askedTwice(requestOf(service, ledger ?? undefined), object, usages)
   }
+}
+
+/** A ledger with nothing but what Services of other classes have; null if the pools are not known. */
+export function ledgerOf(subject: Subject): Ledger | null {
+  if (!poolsAreKnown(subject)) return null
+  const ledger = new Ledger(subject.draft.model.pools)
+  for (const service of subject.others ?? []) ledger.reserve(service.key, addressesOf(service))
+  return ledger
 }
 
 /** Whether the pools are known: they may be in other files, and after an error in a pool the result is uncertain. */
@@ -86,8 +95,9 @@ function fieldOf(service: Service, code: Refusal['code']): string {
 }
 
 function fieldOfAddresses(service: Service): string | undefined {
+  const external = service.externalIps.length === 0 ? undefined : 'spec.externalIPs'
   return (
-    fieldOfAnnotation(service, 'loadBalancerIPs') ?? (service.loadBalancerIp === '' ? undefined : 'spec.loadBalancerIP')
+    fieldOfAnnotation(service, 'loadBalancerIPs') ?? (service.loadBalancerIp === '' ? external : 'spec.loadBalancerIP')
   )
 }
 
@@ -96,8 +106,8 @@ function fieldOfAnnotation({ annotations }: Service, name: AnnotationName): stri
   return key === undefined ? undefined : fieldText(['metadata', 'annotations', key])
 }
 
-function* askedTwice(service: Service, object: KubeObject, usages: Map<string, Usage>): Generator<Problem> {
-  const { wanted, terms } = requestOf(service)
+function* askedTwice(request: Request, object: KubeObject, usages: Map<string, Usage>): Generator<Problem> {
+  const { service, wanted, terms } = request
   if (!wanted.ok) return
   for (const ip of wanted.ips) {
     const address = formatIp(ip)

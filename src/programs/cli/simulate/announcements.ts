@@ -54,11 +54,11 @@ export class Announcements {
     this.#shared = this.#unite(services.filter(isAnnounced))
   }
 
-  /** Returns what all nodes do for this Service; empty if we do not handle it or it has no address. */
+  /** Returns what all nodes do for this Service; empty if they leave it alone or it has no address. */
   of(assigned: Assigned): Announced {
     if (!isAnnounced(assigned)) return NOTHING
     if (!this.#world) return { ...NOTHING, silent: this.#speakers.flatMap(withoutConfiguration) }
-    const { service } = assigned
+    const service = assigned.announced ?? assigned.service
     const survey = surveyL2(service, this.#endpointsOf(assigned), this.#world)
     const plans = this.#plans(assigned)
     const { announcer } = survey
@@ -84,7 +84,7 @@ export class Announcements {
   isUnknown(assigned: Assigned): boolean {
     const world = this.#world
     if (!world || this.#endpoints.size > 0 || !isAnnounced(assigned)) return false
-    const { service } = assigned
+    const service = assigned.announced ?? assigned.service
     const everywhere = this.#speakers.map((nodeName) => ({ nodeName, canServe: true, addresses: 1 }))
     if (surveyL2(service, everywhere, world).announcer) return true
     return this.#speakers.some((node) => planBgp(service, everywhere, { world, node }).announce)
@@ -102,7 +102,8 @@ export class Announcements {
       for (const node of group) {
         const isSpecial = isLocal && local.has(node)
         const plan: BgpPlan =
-          (isSpecial ? null : common) ?? planBgp(assigned.service, endpoints, { world: this.#world, node })
+          (isSpecial ? null : common) ??
+          planBgp(assigned.announced ?? assigned.service, endpoints, { world: this.#world, node })
         if (!isSpecial) common = plan
         plans.set(node, plan)
       }
@@ -156,8 +157,8 @@ export class Announcements {
   }
 }
 
-function isAnnounced({ handled, service, ips }: Assigned): boolean {
-  return handled && service.type === 'LoadBalancer' && ips.length > 0
+function isAnnounced({ announced, service, ips }: Assigned): boolean {
+  return announced !== null && service.type === 'LoadBalancer' && ips.length > 0
 }
 
 function endpointsOf(cluster: Cluster): ReadonlyMap<string, readonly Endpoint[]> {

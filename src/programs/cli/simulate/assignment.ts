@@ -11,7 +11,7 @@ import type { ServiceEvent } from '../../../ipam/review.ts'
 import { formatIp, parseIp } from '../../../lib/ip.ts'
 import type { KubeObject } from '../../../lib/object.ts'
 import type { Model } from '../../../model/model.ts'
-import { handles, type Service } from '../../../model/service.ts'
+import { handles, listedPart, type Service } from '../../../model/service.ts'
 import { holdingOf } from '../../controller/holding.ts'
 import { standInFor } from '../../controller/services.ts'
 import type { Cluster } from './cluster.ts'
@@ -20,6 +20,8 @@ import type { Cluster } from './cluster.ts'
 export type Assigned = Readonly<{
   service: Service
   handled: boolean
+  /** The Service with the addresses that speakers announce if they can; null: they leave it alone. */
+  announced: Service | null
   ips: readonly string[]
   pool: string | null
   refusal: Refusal | null
@@ -38,6 +40,8 @@ export class Assigner {
   readonly #classes: readonly string[]
   /** The Services that we handle, and stand-ins for those that cannot be read. */
   readonly #drafts = new Map<string, Draft>()
+  /** Keys of the LoadBalancers of other classes. */
+  #foreign: ReadonlySet<string> = new Set()
   readonly #allocator = new Allocator(this.#drafts)
   /** The Services after the previous step. */
   #before: ReadonlyMap<string, Present> = new Map()
@@ -66,7 +70,16 @@ export class Assigner {
     }
     for (const one of there.values()) one.service = this.#drafts.get(one.service.key)?.service ?? one.service
     this.#before = there
-    return new Map([...there].map(([key, { service }]) => [key, assigned(service, this.#drafts.get(key), model)]))
+    const notices = Map.groupBy(
+      this.#allocator.notices().filter((notice) => notice !== null),
+      ({ key }) => key,
+    )
+    return new Map(
+      [...there].map(([key, { service }]) => {
+        const one = assigned(service, this.#drafts.get(key), model)
+        return [key, { ...one, events: [...one.events, ...(notices.get(key) ?? []).map(({ event }) => event)] }]
+      }),
+    )
   }
 
   /** Addresses are kept from the previous step, unless a new manifest has its own status. */
@@ -82,23 +95,30 @@ export class Assigner {
     return there
   }
 
-  /** As in the controller, LoadBalancers of another class are ignored, and Services of other types are cleared. */
+  /** As in the controller, LoadBalancers of another class keep what they have, and Services of other types are cleared. */
   #enter(there: Iterable<Present>, { unreadable }: Cluster): void {
     const before = new Map(this.#drafts)
+    const foreign: Service[] = []
     this.#drafts.clear()
     const enter = (service: Service, readable: boolean): void => {
+      if (service.type === 'LoadBalancer' && !handles(this.#classes, service)) return void foreign.push(service)
       const said = before.get(service.key)?.said ?? null
       this.#drafts.set(service.key, { service, readable, said, refusal: null, events: [] })
       this.#allocator.touch(service.key)
     }
-    for (const { service } of there) {
-      if (service.type !== 'LoadBalancer' || handles(this.#classes, service)) enter(service, true)
-    }
+    for (const { service } of there) enter(service, true)
     for (const object of unreadable.values()) {
       const standIn = standInFor(object)
-      if (standIn && handles(this.#classes, standIn)) enter(standIn, false)
+      if (standIn) enter(standIn, false)
     }
     for (const key of before.keys()) if (!this.#drafts.has(key)) this.#allocator.gone(key)
+    const keys = new Set(foreign.map(({ key }) => key))
+    for (const key of this.#foreign.difference(keys)) {
+      this.#allocator.gone(key)
+      this.#allocator.touch(key) // it may be ours now
+    }
+    this.#foreign = keys
+    for (const service of foreign) this.#allocator.foreign(service)
   }
 }
 
@@ -112,6 +132,7 @@ function assigned(service: Service, draft: Draft | undefined, model: Model | nul
   return {
     service,
     handled: draft !== undefined,
+    announced: draft ? service : model && listedPart(service, model.poolIndex),
     ips: isWhole ? parsed.map(formatIp) : service.ingress.map(({ ip }) => ip),
     pool: (isWhole && parsed.length > 0 && model?.poolIndex.findAll(parsed)?.name) || null,
     refusal: draft?.refusal ?? null,

@@ -26,7 +26,7 @@ export const SIMULATE_FLAGS = {
   }),
   namespace: text({ help: 'where metallb.io objects count', initial: 'metallb-system', env: 'METALLB_NAMESPACE' }),
   'lb-class': wordList({
-    help: 'loadBalancerClasses to handle, by commas; without it: none, and all under metallb.io/',
+    help: 'loadBalancerClasses to handle, by commas, and none for no class; without it: none, and all under metallb.io/',
     initial: [],
   }),
   'ignore-exclude-lb': optionalToggle({

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The same result as a table for people: first the changes, then problems, Services and pools. */
+import { CLASH_CODES } from '../../../ipam/clashes.ts'
 import type { Problem } from '../../../lib/problem.ts'
 import { FLEET_ADDRESS } from '../../../model/fleet.ts'
 import { heldBack } from '../../daemon/held-back.ts'
@@ -59,11 +60,15 @@ function cell(change: Change, side: 'before' | 'after'): string {
 }
 
 function serviceRows(assigned: Assigned, announcements: Announcements): Row[] {
-  const { service, handled, ips, pool, refusal } = assigned
+  const { service, handled, ips, pool, refusal, events } = assigned
   const address = ips.join(', ') || (handled ? 'refused' : 'none')
-  const announced = handled ? announcementTexts(assigned, announcements) : ['of another class, left alone']
+  const announced = assigned.announced ? announcementTexts(assigned, announcements) : ['of another class, left alone']
   const ways = [...announced, ...sharedText(assigned)]
-  const reasons = refusal ? [`${refusal.code}: ${refusal.message}`] : []
+  const clashes = events.filter(({ reason }) => CLASH_CODES.some((code) => code === reason))
+  const reasons = [
+    ...(refusal ? [`${refusal.code}: ${refusal.message}`] : []),
+    ...clashes.map(({ reason, message }) => `${reason}: ${message}`),
+  ]
   const [first = '', ...rest] = ips.length > 0 || !handled ? [...ways, ...reasons] : reasons
   return [[service.key, address, pool ?? '', first], ...rest.map((text) => ['', '', '', text])]
 }

@@ -7,6 +7,7 @@ import type { Peer } from '../../../model/peer.ts'
 import type { Pool } from '../../../model/pool.ts'
 import { list } from '../../../model/wording.ts'
 import type { Explanation, Sources } from './explain.ts'
+import { foreignFacts } from './explain-clashes.ts'
 import type { ExplainStep, Fact } from './explain-document.ts'
 import { nodeRows, obstaclesOf, ownConflicts, poolRow, serviceRows } from './status.ts'
 import { fillText, type ServiceRow, type SessionRow } from './status-document.ts'
@@ -26,9 +27,11 @@ export async function explainAddress(ip: string, { view, cluster }: Sources): Pr
   })
   const owner = model?.nodes.values().find(({ addresses }) => addresses.some((own) => own.bits === parsed?.bits))
   const where = pool ? `of pool ${pool.name}` : 'in no pool'
-  const whose = users.length === 0 ? 'no Service has it' : `${list(users.map(({ service }) => service))} has it`
+  const foreign = foreignFacts(view, (address) => address === ip)
+  const holders = [...users.map(({ service }) => service), ...foreign.map(({ about }) => about)]
+  const whose = holders.length === 0 ? 'no Service has it' : `${list(holders)} has it`
   const steps: readonly ExplainStep[] = [
-    { title: 'Services', facts: serviceFacts(users) },
+    { title: 'Services', facts: serviceFacts(users, foreign) },
     {
       title: 'Conflicts',
       facts: conflicts.map(({ message, service }) => ({ holds: false, about: service, text: message })),
@@ -38,7 +41,10 @@ export async function explainAddress(ip: string, { view, cluster }: Sources): Pr
     ...QUIET,
     answer: `it is ${where}, and ${whose}${owner ? `; it is the address of node ${owner.name}` : ''}`,
     isTrouble:
-      conflicts.length > 0 || (owner !== undefined && pool !== undefined) || users.some(({ code }) => code !== null),
+      conflicts.length > 0 ||
+      (users.length > 0 && foreign.length > 0) ||
+      (owner !== undefined && pool !== undefined) ||
+      users.some(({ code }) => code !== null),
     steps: steps.filter(({ facts }) => facts.length > 0),
   }
 }
@@ -54,6 +60,10 @@ export function explainPool(pool: Pool, { view }: Sources): Explanation {
   const services = serviceRows(view, view.announcers())
   const own = services.filter((row) => row.pool === pool.name)
   const waiting = services.filter(({ state, message }) => state === 'pending' && message.includes(`pool ${pool.name} `))
+  const foreign = foreignFacts(view, (address) => {
+    const ip = parseIp(address)
+    return ip !== undefined && model?.poolIndex.find(ip) === pool
+  })
   const fills = [...(ipv4 ? [fillText(ipv4, 'IPv4')] : []), ...(ipv6 ? [fillText(ipv6, 'IPv6')] : [])]
   const announced = ads.map(({ kind, name, nodes }): Fact => {
     return {
@@ -70,7 +80,7 @@ export function explainPool(pool: Pool, { view }: Sources): Explanation {
     isTrouble: ads.length === 0 || waiting.length > 0,
     steps: [
       { title: 'Announced', facts: announced.length === 0 ? [nobody] : announced },
-      { title: 'Services', facts: serviceFacts([...waiting, ...own]) },
+      { title: 'Services', facts: serviceFacts([...waiting, ...own], foreign) },
       ...problemSteps(view.configuration.problems, 'IPAddressPool', pool.name),
     ],
   }
@@ -125,15 +135,16 @@ export async function explainNode({ name }: Node, { view, cluster }: Sources): P
   }
 }
 
-function serviceFacts(rows: readonly ServiceRow[]): readonly Fact[] {
-  const facts = rows.slice(0, MOST_SERVICES).map(({ service, state, addresses, message }): Fact => {
+function serviceFacts(rows: readonly ServiceRow[], foreign: readonly Fact[] = []): readonly Fact[] {
+  const ours = rows.slice(0, MOST_SERVICES).map(({ service, state, addresses, message }): Fact => {
     return {
       holds: message === '',
       about: service,
       text: [addresses.join(' '), state, message].filter(Boolean).join(', '),
     }
   })
-  const left = rows.length - MOST_SERVICES
+  const facts = [...ours, ...foreign].slice(0, MOST_SERVICES)
+  const left = rows.length + foreign.length - MOST_SERVICES
   return left > 0 ? [...facts, { holds: null, about: '', text: `and ${left} more` }] : facts
 }
 

@@ -22,6 +22,7 @@ import type { World } from '../../../plan/world.ts'
 import type { ServiceEntry } from '../services.ts'
 import type { RunningSpeakers } from '../speaker-survey.ts'
 import type { Explanation, Sources } from './explain.ts'
+import { clashSteps } from './explain-clashes.ts'
 import type { ExplainStep, Fact } from './explain-document.ts'
 import { Rehearsal, worldOf } from './rehearsal.ts'
 import { remedyFor } from './remedy.ts'
@@ -51,15 +52,18 @@ export async function explainService(entry: ServiceEntry, { view, cluster, histo
   const stage = { view, key: service.key, endpoints: isServed ? endpoints : everywhere, speakers }
   const rehearsal = new Rehearsal(stage)
   const mayChange = model !== null && (isServed || row.state === 'pending') && row.state !== 'elsewhere'
+  const ledger = model && (await rehearsal.ledgerOf(model))
+  const clashes = ledger ? clashSteps({ service, isForeign: false }, ledger, view) : []
   return {
     answer: answerOf(row),
-    isTrouble: isTrouble(row),
+    isTrouble: isTrouble(row) || clashes.length > 0,
     code: row.code,
     since: row.since,
     steps: [
       requestStep(service),
+      ...clashes,
       ...(isMember(service) ? [clustersStep(service, model, shared?.[0])] : []),
-      ...(model ? [poolStep(service, model, await rehearsal.ledgerOf(model))] : []),
+      ...(model && ledger ? [poolStep(service, model, ledger)] : []),
       ...(model && service.ingress.length > 0
         ? nodeSteps(service, { endpoints, world: worldOf(model, speakers), row, speakers, sessions: sessions ?? [] })
         : []),
@@ -77,7 +81,8 @@ function decisionsAbout(key: string, history: Sources['history']): Explanation['
   return own.slice(-MOST_DECISIONS).map((entry) => ({ at: textAt(entry, 'ts'), message: textAt(entry, 'msg') }))
 }
 
-function onEachNode(model: Model | null): readonly Endpoint[] {
+/** Endpoints on all nodes, for a Service whose own are not known. */
+export function onEachNode(model: Model | null): readonly Endpoint[] {
   return [...(model?.nodes.keys() ?? [])].map((nodeName) => ({ nodeName, canServe: true, addresses: 1 }))
 }
 
@@ -100,7 +105,7 @@ function answerOf({ state, addresses, pool, message, announcers }: ServiceRow): 
 }
 
 function requestStep(service: Service): ExplainStep {
-  const { loadBalancerClass, loadBalancerIp } = service
+  const { loadBalancerClass, loadBalancerIp, externalIps } = service
   const wishes = (['loadBalancerIPs', 'address-pool', 'allow-shared-ip'] as const).flatMap((name) => {
     const value = annotation(service, name)
     return value === undefined ? [] : `${PREFIX}${name}: ${value}`
@@ -109,6 +114,7 @@ function requestStep(service: Service): ExplainStep {
   const all = [
     ...wishes,
     ...(loadBalancerIp === '' ? [] : [`spec.loadBalancerIP: ${loadBalancerIp}`]),
+    ...(externalIps.length === 0 ? [] : [`spec.externalIPs: ${externalIps.join(' ')}`]),
     ...(shared === undefined ? [] : [`${FLEET_ADDRESS}: ${shared}`]),
   ]
   const facts = [
@@ -168,7 +174,7 @@ function poolStep(service: Service, { pools }: Model, ledger: Ledger): ExplainSt
 function passedOver(pool: Pool, service: Service, ledger: Ledger): string | null {
   const asked = annotation(service, 'address-pool') ?? ''
   if (asked !== '' && !ledger.means(asked, pool.name)) return `the Service asks for pool ${asked}`
-  const { wanted } = requestOf(service)
+  const { wanted } = requestOf(service, ledger)
   if (asked === '' && !pool.autoAssign && wanted.ok && wanted.ips.length === 0)
     return 'has autoAssign off, and the Service does not name it'
   const naming = {
@@ -176,14 +182,14 @@ function passedOver(pool: Pool, service: Service, ledger: Ledger): string | null
     ingress: [],
     annotations: { ...service.annotations, [`${PREFIX}address-pool`]: pool.name },
   }
-  const found = allocate(ledger, requestOf(naming))
+  const found = allocate(ledger, requestOf(naming, ledger))
   return found.ok ? null : found.refusal.message
 }
 
 type Around = Readonly<{
   endpoints: readonly Endpoint[]
   world: World
-  row: ServiceRow
+  row: Pick<ServiceRow, 'pool' | 'announcers'>
   speakers: RunningSpeakers | null
   sessions: readonly SessionRow[]
 }>
@@ -211,7 +217,8 @@ function reportOf(node: string, speakers: RunningSpeakers | null): string {
   return findings.length === 0 ? '' : `; its speaker reports: ${findings.join('; ')}`
 }
 
-function nodeSteps(service: Service, around: Around): readonly ExplainStep[] {
+/** What each node does for the Service, by protocol. */
+export function nodeSteps(service: Service, around: Around): readonly ExplainStep[] {
   const { endpoints, world, row, speakers, sessions } = around
   const { model } = world
   const nodes = [...model.nodes.keys()].toSorted().slice(0, MOST_NODES)

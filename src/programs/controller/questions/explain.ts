@@ -6,9 +6,10 @@ import { VERSION } from '../../../lib/version.ts'
 import { list, namesOf, quote } from '../../../model/wording.ts'
 import type { History } from '../../listeners/history.ts'
 import type { ControllerView } from '../controller.ts'
-import type { ServiceEntry } from '../services.ts'
+import type { ForeignEntry, ServiceEntry } from '../services.ts'
 import type { ClusterReader } from './cluster-reader.ts'
 import { EXPLAINED_KINDS, type ExplainDocument, type ExplainedKind } from './explain-document.ts'
+import { explainForeign } from './explain-foreign.ts'
 import { explainAddress, explainNode, explainPeer, explainPool } from './explain-objects.ts'
 import { explainService } from './explain-service.ts'
 
@@ -35,7 +36,8 @@ async function explanationOf(sources: Sources, kind: ExplainedKind, name: string
   switch (kind) {
     case 'service': {
       const entry = serviceNamed(sources, name)
-      return typeof entry === 'string' ? entry : await explainService(entry, sources)
+      if (typeof entry === 'string') return entry
+      return await ('object' in entry ? explainService(entry, sources) : explainForeign(entry.service, sources))
     }
     case 'address': {
       const ip = parseIp(name)
@@ -59,15 +61,17 @@ async function explanationOf(sources: Sources, kind: ExplainedKind, name: string
 }
 
 /** Finds a Service without its namespace, too, if only one has the name. */
-function serviceNamed({ view: { services } }: Sources, name: string): ServiceEntry | string {
-  const keys = [...services.values()].flatMap(({ service }) => (service.type === 'LoadBalancer' ? service.key : []))
+function serviceNamed({ view: { services } }: Sources, name: string): ServiceEntry | ForeignEntry | string {
+  const keys = [...services.values(), ...services.foreign.values()].flatMap(({ service }) =>
+    service.type === 'LoadBalancer' ? service.key : [],
+  )
   const alike = name.includes('/') ? [] : keys.filter((key) => key.endsWith(`/${name}`))
-  const entry = services.get(alike.length === 1 ? (alike[0] ?? '') : name)
+  const wanted = alike.length === 1 ? (alike[0] ?? '') : name
+  const entry = services.get(wanted) ?? services.foreign.get(wanted)
   if (entry?.service.type === 'LoadBalancer') return entry
   if (alike.length > 1) return `there are several: ${list(alike.toSorted())}`
-  const what = 'Service of type LoadBalancer that this load balancer handles'
   const others = name.includes('/') ? keys : keys.map((key) => key.slice(key.indexOf('/') + 1))
-  return missing(what, name, others)
+  return missing('Service of type LoadBalancer', name, others)
 }
 
 function missing(what: string, name: string, names: readonly string[]): string {

@@ -95,7 +95,7 @@ function removalOf({ annotations }: Service, name: AnnotationName): Annotations 
 
 /** The sharing key of the Services that have a requested address; '' if they do not share it. */
 function sharingKeyThere(service: Service, ledger: Ledger): string {
-  const { wanted, terms } = requestOf(service)
+  const { wanted, terms } = requestOf(service, ledger)
   const [ip] = wanted.ok ? wanted.ips : []
   const pool = ip && ledger.poolAt(ip)
   const conflict = pool ? ledger.conflict(service.key, { pool: pool.name, ips: [ip], terms }) : null

@@ -3,6 +3,7 @@
  * Tries what a change would do for one Service, on the objects that the controller has in memory. The code that decides
  * is that of the daemons and of `simulate`: it composes the configuration, allocates, and plans. Nothing is written.
  */
+import { addressesOf } from '../../../ipam/address-lists.ts'
 import { converge } from '../../../ipam/converge.ts'
 import { Ledger } from '../../../ipam/ledger.ts'
 import type { Refusal } from '../../../ipam/refusal.ts'
@@ -66,6 +67,7 @@ export class Rehearsal {
       if (service.key !== this.#stage.key) book(ledger, service)
       if (slices.isOver) await slices.nextTurn()
     }
+    for (const { service } of services.foreign.values()) ledger.reserve(service.key, addressesOf(service))
     this.#ledger = ledger
     this.#pools = pools
     return ledger

@@ -52,6 +52,16 @@ spec:
                   type: array
                   items:
                     type: string
+                allowExternalIPs:
+                  description: 'Whether an address of this pool in spec.externalIPs of a Service is a request for it, like the annotation
+                    metallb.io/loadBalancerIPs. Envoy Gateway asks in this way. Not in MetalLB. Default: false.'
+                  type: boolean
+                announceClasses:
+                  description: 'Values of loadBalancerClass whose Services are announced if another program gives them an address of this
+                    pool, as NGINX Gateway Fabric does. serviceAllocation does not limit them. Not in MetalLB. Default: none.'
+                  type: array
+                  items:
+                    type: string
                 autoAssign:
                   description: 'Whether Services get addresses of this pool without asking for it. If false, only Services that name the
                     pool, or one of its addresses, get one. Default: true.'

@@ -1,0 +1,173 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Addresses that Services use without having them from us, through the allocator. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { asks, holds, pinned, pool, ports, service } from '../../test/ipam/objects.ts'
+import type { Pool } from '../model/pool.ts'
+import type { Service } from '../model/service.ts'
+import { Allocator, type Applicant } from './allocator.ts'
+
+const [A, B, C] = ['192.0.2.0', '192.0.2.1', '192.0.2.2']
+const lan = (fields: Partial<Pool> = {}) => pool('lan', `${A}-${C}`, fields)
+const ALLOWING = lan({ allowExternalIps: true })
+const foreign = (name: string, ...ips: string[]) => service(name, { loadBalancerClass: 'other', ...holds(...ips) })
+const external = (ips: readonly string[], fields: Partial<Service> = {}) =>
+  service('gw', { externalIps: ips, ...fields })
+const wants = (name: string, ip: string) => service(name, asks({ loadBalancerIPs: ip }))
+
+/** A pool, a Service that is applied, or the name of one that is deleted. */
+type Change = Pool | Service | string
+
+/** After each step: the addresses or the refusal of each Service that was decided on, and the new warnings. */
+function play(steps: readonly (readonly Change[])[], isHeldBack?: (service: Service) => boolean): string[][] {
+  const applicants = new Map<string, Applicant>()
+  const allocator = new Allocator(applicants, isHeldBack)
+  const take = (change: Change) => {
+    if (typeof change === 'string') {
+      applicants.delete(`default/${change}`)
+      allocator.gone(`default/${change}`)
+    } else if ('blocks' in change) allocator.configure({ pools: [change], heldPools: [] }, '')
+    else if (change.loadBalancerClass === null) {
+      applicants.set(change.key, { service: change, readable: true, said: null })
+      allocator.changed(change.key)
+    } else allocator.foreign(change)
+  }
+  return steps.map((changes) => {
+    for (const change of changes) take(change)
+    const decided = [...allocator.work()].flatMap((one) => {
+      return one ? `${one.service.name} ${one.verdict.lease?.ips.join() ?? one.verdict.refusal?.code ?? '-'}` : []
+    })
+    const warned = [...allocator.notices()].flatMap((one) => (one ? `${one.key.slice(8)} ${one.event.reason}` : []))
+    return [...decided, ...warned, `${allocator.ledger.counters()[0]?.assignedIPv4} used`]
+  })
+}
+
+const SHARES = asks({ 'allow-shared-ip': 'k' })
+/** Name, and each step with what follows from it. */
+const STORIES: readonly (readonly [string, ...(readonly [readonly Change[], readonly string[]])[]])[] = [
+  [
+    'an address of another class is skipped, refused, and free again when it goes',
+    [
+      [foreign('ngf', A), lan(), service('web'), wants('x', A)],
+      [`web ${B}`, 'x addressInUse', '2 used'],
+    ],
+    [[foreign('ngf', C)], [`x ${A}`, '3 used']],
+    [['ngf'], ['2 used']],
+  ],
+  [
+    'two of another class share an address, and any number of addresses counts',
+    [
+      [lan(), foreign('a', A, B, '203.0.113.1', 'nonsense', ''), foreign('b', A), wants('x', A)],
+      ['x addressInUse', '2 used'],
+    ],
+    [['a'], ['x addressInUse', '1 used']],
+    [['b'], [`x ${A}`, '1 used']],
+  ],
+  [
+    'a pool that comes later knows what is reserved',
+    [[pool('lan', `${C}/32`), foreign('ngf', A)], ['0 used']],
+    [
+      [lan(), service('web')],
+      [`web ${B}`, '2 used'],
+    ],
+    [[lan({ avoidBuggyIps: true })], [`web ${B}`, '1 used']],
+  ],
+  [
+    'another class takes no address from its holder: both are told once, and nobody else gets it',
+    [
+      [lan(), service('web', SHARES)],
+      [`web ${A}`, '1 used'],
+    ],
+    [[foreign('ngf', A)], ['ngf addressUsedTwice', 'web addressUsedTwice', '1 used']],
+    [
+      [foreign('ngf', A), service('dns', { ...SHARES, ...ports('UDP/53') })],
+      [`dns ${B}`, '2 used'],
+    ],
+    [
+      ['web', wants('x', A)],
+      ['x addressInUse', '2 used'],
+    ],
+  ],
+  [
+    'the same after a restart',
+    [
+      [foreign('ngf', A), lan(), service('web', holds(A))],
+      [`web ${A}`, 'ngf addressUsedTwice', 'web addressUsedTwice', '1 used'],
+    ],
+  ],
+  [
+    'a Service of another class becomes ours',
+    [[lan(), foreign('gw', A)], ['1 used']],
+    [[service('gw', { type: 'ClusterIP' })], ['gw -', '0 used']],
+  ],
+  [
+    'externalIPs take nothing without permission, and both Services are told',
+    [
+      [lan(), external([B])],
+      [`gw ${A}`, 'gw externalIPIgnored', '1 used'],
+    ],
+    [[service('web')], [`web ${B}`, 'web addressUsedTwice', '2 used']],
+  ],
+  [
+    'the holder is told of a ClusterIP that comes later',
+    [
+      [ALLOWING, service('web')],
+      [`web ${A}`, '1 used'],
+    ],
+    [[external([A], { type: 'ClusterIP' })], ['gw -', 'gw externalIPIgnored', 'web addressUsedTwice', '1 used']],
+  ],
+  [
+    'permission moves the Service to its address',
+    [
+      [lan(), external([C, '203.0.113.1'])],
+      [`gw ${A}`, 'gw externalIPIgnored', '1 used'],
+    ],
+    [[ALLOWING], [`gw ${C}`, '1 used']],
+    [[lan()], [`gw ${C}`, '1 used']],
+  ],
+  [
+    'permission takes no address from its holder, and the request waits',
+    [
+      [ALLOWING, service('web', holds(C)), external([C])],
+      [`web ${C}`, 'gw addressInUse', 'web addressUsedTwice', '1 used'],
+    ],
+    [['web'], [`gw ${C}`, '1 used']],
+  ],
+  [
+    'the annotation comes before externalIPs',
+    [
+      [ALLOWING, external([C], asks({ loadBalancerIPs: B }))],
+      [`gw ${B}`, 'gw externalIPIgnored', '1 used'],
+    ],
+  ],
+  [
+    'two externalIPs of one family are refused, as in the annotation',
+    [
+      [ALLOWING, external([B, C])],
+      ['gw invalidRequest', '0 used'],
+    ],
+  ],
+  [
+    'serviceAllocation limits externalIPs',
+    [
+      [lan({ allowExternalIps: true, ...pinned({ namespaces: ['shop'] }) }), external([B])],
+      ['gw poolNotForService', '0 used'],
+    ],
+  ],
+]
+for (const [name, ...steps] of STORIES) {
+  test(name, () => {
+    assert.deepEqual(
+      play(steps.map(([changes]) => changes)),
+      steps.map(([, expected]) => expected),
+    )
+  })
+}
+
+test('what a rival has written into the status of our Service is given to nobody else', () => {
+  const steps = [[lan(), service('torn', holds(A, '203.0.113.1')), service('web')]]
+  assert.deepEqual(
+    play(steps, ({ name }) => name === 'torn'),
+    [[`web ${B}`, '2 used']],
+  )
+})

@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+/** LoadBalancers of a class that is not ours, which seem to count on us. */
+import { parseIp } from '../lib/ip.ts'
+import { nameIn, WRITTEN } from '../model/annotations.ts'
+import type { Model } from '../model/model.ts'
+import { classOf, listedPart, NO_CLASS, type Service } from '../model/service.ts'
+import { quote } from '../model/wording.ts'
+
+/** `annotation` is the key of ours that has no effect; null: the reason is an address in the status. */
+export type Unserved = Readonly<{ annotation: string | null; message: string }>
+
+/** Why nobody may serve such a Service, and what helps. Null if nothing says that we should, or if a pool lists it. */
+export function whyUnserved(service: Service, { pools, poolIndex }: Model): Unserved | null {
+  if (listedPart(service, poolIndex)) return null
+  const name = service.loadBalancerClass ?? NO_CLASS
+  const foreign = `this load balancer does not handle Services with ${classOf(service)}`
+  for (const { ip: address } of service.ingress) {
+    const ip = parseIp(address)
+    const pool = ip && poolIndex.find(ip)
+    if (!pool) continue
+    const message = `${foreign}, so no speaker announces ${address} of pool ${pool.name}; add ${quote(name)} to spec.announceClasses of the pool`
+    return { annotation: null, message }
+  }
+  const annotation = Object.keys(service.annotations).find((key) => (nameIn(key) ?? WRITTEN) !== WRITTEN)
+  if (annotation === undefined || pools.some(({ announceClasses }) => announceClasses.includes(name))) return null
+  const cure = `add ${quote(name)} to --lb-class, or to spec.announceClasses of the pool if another program writes the address`
+  return { annotation, message: `${foreign}, so annotation ${quote(annotation)} has no effect; ${cure}` }
+}

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Services that count on us although their class is not ours, and Services that use an address of each other. */
+import { CLASH_CODES, Clashes } from '../../../ipam/clashes.ts'
+import { converge, withHolding } from '../../../ipam/converge.ts'
+import { Ledger } from '../../../ipam/ledger.ts'
+import { isOpen, requestOf } from '../../../ipam/request.ts'
+import { hasAddress } from '../../../ipam/review.ts'
+import { whyUnserved } from '../../../ipam/unserved.ts'
+import { keyOf, keyOfObject } from '../../../lib/object.ts'
+import type { Problem } from '../../../lib/problem.ts'
+import { fieldText } from '../../../manifests/schema-problems.ts'
+import type { Service } from '../../../model/service.ts'
+import { type Subject, warning } from '../../warnings/subject.ts'
+import { ledgerOf } from './requests.ts'
+
+/** The warnings that the controller would write as events, and `otherClass`. */
+export function* clashWarnings(subject: Subject): Generator<Problem> {
+  const objects = new Map(subject.objects.map((object) => [keyOfObject(object), object]))
+  const ledger = ledgerOf(subject) ?? new Ledger([])
+  const parties = [
+    ...subject.services.map((service) => ({ service: withCertainAddresses(service, ledger), isForeign: false })),
+    ...(subject.others ?? []).map((service) => ({ service, isForeign: service.type === 'LoadBalancer' })),
+  ]
+  const clashes = new Clashes(ledger)
+  for (const { service } of parties) clashes.note(service)
+  for (const party of parties) {
+    const object = objects.get(keyOf('Service', party.service.namespace, party.service.name))
+    if (!object) continue
+    const unserved = party.isForeign && whyUnserved(party.service, subject.draft.model)
+    if (unserved) {
+      const { annotation, message } = unserved
+      const field = annotation === null ? 'status.loadBalancer' : fieldText(['metadata', 'annotations', annotation])
+      yield warning(object, { field, code: 'otherClass', message })
+    }
+    for (const { reason, message } of clashes.warningsOf(party)) {
+      const [ignored, twice] = CLASH_CODES
+      yield warning(
+        object,
+        reason === ignored
+          ? { field: 'spec.externalIPs', code: ignored, message }
+          : { field: '', code: twice, message },
+      )
+    }
+  }
+}
+
+/** The Service with the addresses that it has or asks for. Files do not say which one it would get otherwise. */
+function withCertainAddresses(service: Service, ledger: Ledger): Service {
+  if (!hasAddress(service) && isOpen(requestOf(service, ledger).wanted)) return service
+  const { lease } = converge(ledger, service)
+  ledger.release(service.key)
+  return withHolding(service, lease ?? { ips: [], pool: null })
+}

@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Whether speakers announce a LoadBalancer of a class that is not ours, and what would make them. */
+import { addressesOf } from '../../../ipam/address-lists.ts'
+import { whyUnserved } from '../../../ipam/unserved.ts'
+import { classOf, listedPart, type Service } from '../../../model/service.ts'
+import { list } from '../../../model/wording.ts'
+import { holdingOf } from '../../../plan/eligibility.ts'
+import type { Explanation, Sources } from './explain.ts'
+import { clashSteps } from './explain-clashes.ts'
+import { nodeSteps, onEachNode } from './explain-service.ts'
+import { Rehearsal, worldOf } from './rehearsal.ts'
+
+const PLAIN = { isTrouble: false, code: null, since: null, steps: [], history: [], remedy: null } as const
+
+/** Everything that we know about a Service of another class. */
+export async function explainForeign(service: Service, { view, cluster }: Sources): Promise<Explanation> {
+  const { model } = view.configuration
+  const answer = `it has ${classOf(service)}, so another program gives it its address`
+  if (!model) return { ...PLAIN, answer }
+  const ledger = await new Rehearsal({ view, key: service.key, endpoints: [], speakers: null }).ledgerOf(model)
+  const clashes = clashSteps({ service, isForeign: true }, ledger, view)
+  const common = { ...PLAIN, answer, isTrouble: clashes.length > 0, steps: clashes }
+  const unserved = whyUnserved(service, model)
+  if (unserved) return { ...common, answer: unserved.message, isTrouble: true, code: 'otherClass' }
+  const listed = listedPart(service, model.poolIndex)
+  const holding = listed && holdingOf(listed, model)
+  if (!listed || !holding?.ok) return common
+  const [known, speakers, sessions] = await Promise.all([
+    cluster.endpoints(service),
+    cluster.speakers(),
+    cluster.sessions(),
+  ])
+  const all = view.announcers()
+  const row = { pool: holding.pool.name, announcers: all && (all.get(service.key) ?? []) }
+  const around = {
+    endpoints: known ?? onEachNode(model),
+    world: worldOf(model, speakers),
+    row,
+    speakers,
+    sessions: sessions ?? [],
+  }
+  const nodes = [...new Set(row.announcers?.map(({ node }) => node))]
+  const by = nodes.length === 0 ? 'may be announced' : `is announced by ${list(nodes)}`
+  return {
+    ...common,
+    answer: `${answer}; pool ${row.pool} lists the class, so ${list(addressesOf(listed))} ${by}`,
+    isTrouble: common.isTrouble || row.announcers?.length === 0,
+    steps: [...clashes, ...nodeSteps(listed, around)],
+  }
+}
