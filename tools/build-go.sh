@@ -20,6 +20,13 @@ is_complete() { # is_complete DIRECTORY PACKAGE[:NAME]...
   done
 }
 
+module_directory() { # module_directory MODULE NAME: prints where the sources of NAME are, which MODULE locks
+  PATH=$PATH:/usr/local/go/bin
+  sources=$(cd "$1" && go mod download -json "$2" | sed -n 's/^\t"Dir": "\(.*\)",$/\1/p')
+  [ -d "$sources" ] || fail "Go cannot download $2"
+  echo "$sources"
+}
+
 build() { # build MODULE CACHE FLAGS PACKAGE[:NAME]...: prints CACHE when all of them are there
   module=$1 cache=$2 flags=$3
   shift 3

@@ -1,0 +1,159 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The objects of docs/guides/gateways.md with the real definitions of the Gateway API, a controller, a speaker and a
+ * station that asks by ARP. The tests are one story. gateways.long.test.ts runs this file in a network namespace.
+ */
+import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { after, before, test } from 'node:test'
+import type { Manifest } from '../../lab/cluster/api-client.ts'
+import type { ApiServer } from '../../lab/cluster/api-server.ts'
+import { apply, readManifests } from '../../lab/cluster/apply.ts'
+import { endpointSlice, metallb, pool, service } from '../../lab/cluster/objects.ts'
+import { observed, observedAll } from '../../lab/cluster/observe.ts'
+import { type ClusterProgram, LAUNCHER } from '../../lab/cluster/program.ts'
+import { textAt } from '../../src/lib/unchecked.ts'
+import { Tap, until } from '../lab/wire-namespace.ts'
+import { answers, answersSoon } from './answers.ts'
+import { addressOf, conditionOf, ipOf, SERVICES, writesSince } from './controller-stage.ts'
+import { HABITS, NGINX_CLASS, serviceFor } from './gateway-services.ts'
+import { install, NODE, startPod } from './installation.ts'
+
+const GUIDE = readFileSync(join(import.meta.dirname, '../../docs/guides/gateways.md'), 'utf8')
+const [ANNOTATED = '', ADDRESSED = '', POOL = ''] = [...GUIDE.matchAll(/^```yaml\n(.*?)^```$/gms)].map(
+  ([, text]) => text,
+)
+const [LB_CLASS = ''] = /--lb-class=[^`]+/.exec(GUIDE) ?? []
+
+let server: ApiServer
+let tap: Tap
+let programs: ClusterProgram[] = []
+let runDirectory = ''
+
+async function start(round: number, ...args: readonly string[]): Promise<void> {
+  await Promise.all(programs.map((program) => program.stop()))
+  const controller = await startPod(server, { program: 'controller', name: `controller-${round}`, port: 9120, args })
+  const speaker = await startPod(server, { program: 'speaker', name: `speaker-${round}`, port: 9122, args })
+  programs = [controller, speaker]
+  runDirectory = dirname(String((await controller.said(({ socket }) => socket !== undefined)).socket))
+  await Promise.all([controller.said('configuration in use'), speaker.said('ready')])
+}
+
+before(async () => {
+  server = await install()
+  const definitions = join(process.env['GATEWAY_API_DEFINITIONS'] ?? '', 'gateway.networking.k8s.io_gateways.yaml')
+  await apply(server.client, definitions)
+  await apply(server.client, [pool('gateways', '192.0.2.64/27'), metallb('L2Advertisement', 'all', {})])
+  tap = new Tap('far')
+  await Promise.all([tap.ready, start(1)])
+})
+after(async () => {
+  await Promise.all(programs.map((program) => program.kill()))
+  await tap.close()
+  await server.stop()
+})
+
+/** Creates a Gateway of the guide with another name and address, and then does what its controller would do. */
+async function gateway(text: string, name: string, { by, ip }: { by: keyof typeof HABITS; ip: string }): Promise<void> {
+  const [wanted] = readManifests(text.replace('shop', name).replace('192.0.2.80', ip))
+  assert.ok(wanted)
+  const { made, status } = serviceFor(await server.client.create(wanted), HABITS[by])
+  await apply(server.client, [made, endpointSlice(name, [NODE])])
+  if (status) await server.client.patchStatus(made, status)
+}
+
+async function serves(name: string, ip: string): Promise<void> {
+  const has = (one: Manifest | undefined) => ipOf(one) === ip
+  await observed(server.client, { path: SERVICES, name }, has, `${name} has ${ip}`)
+  await answersSoon(tap, ip, true)
+}
+
+async function warningOf(name: string, reason: string): Promise<string> {
+  const selector = encodeURIComponent(`involvedObject.name=${name},reason=${reason},type=Warning`)
+  const events = await observedAll(server.client, `/api/v1/namespaces/default/events?fieldSelector=${selector}`, {
+    holds: (all) => all.size > 0,
+    what: `${name} has the Warning ${reason}`,
+  })
+  return textAt([...events.values()][0], 'message')
+}
+
+function explained(...words: readonly string[]): string {
+  const { stdout } = spawnSync(LAUNCHER, ['explain', ...words, '--run-dir', runDirectory], { encoding: 'utf8' })
+  return stdout.replaceAll(/\s+/g, ' ')
+}
+
+const asking = (name: string, ip: string) => service(name, {}, { annotations: { 'metallb.io/loadBalancerIPs': ip } })
+const isRefused = (one: Manifest | undefined) => conditionOf(one) === 'False addressInUse'
+
+test('the annotation in spec.infrastructure gives a Gateway its address', async () => {
+  await gateway(ANNOTATED, 'annotated', { by: 'cilium', ip: '192.0.2.80' })
+  await serves('annotated', '192.0.2.80')
+})
+
+test('spec.addresses works as it is with Istio and kgateway', async () => {
+  await gateway(ADDRESSED, 'istio', { by: 'istio', ip: '192.0.2.81' })
+  await gateway(ADDRESSED, 'kgateway', { by: 'kgateway', ip: '192.0.2.82' })
+  await serves('istio', '192.0.2.81')
+  await serves('kgateway', '192.0.2.82')
+})
+
+test('NGINX Gateway Fabric: nobody else gets its address, and nobody announces it yet', async () => {
+  await gateway(ADDRESSED, 'nginx', { by: 'nginx', ip: '192.0.2.64' })
+  await server.client.create(asking('thief', '192.0.2.64'))
+  await observed(server.client, { path: SERVICES, name: 'thief' }, isRefused, 'the request is refused')
+  await gateway(ADDRESSED, 'cilium', { by: 'cilium', ip: '192.0.2.83' })
+  await serves('cilium', '192.0.2.65') // the next free one: only Cilium reads its annotation
+  assert.equal(await answers(tap, '192.0.2.64'), false)
+  assert.ok(explained('service', 'nginx').includes(`add "${NGINX_CLASS}" to spec.announceClasses`))
+  assert.match(explained('address', '192.0.2.64'), /default\/nginx has it/)
+})
+
+test('Envoy Gateway without permission takes nothing, and both Services hear how to permit it', async () => {
+  await gateway(ADDRESSED, 'envoy', { by: 'envoy', ip: '192.0.2.84' })
+  assert.equal(await addressOf(server, 'envoy'), '192.0.2.66')
+  await server.client.create(asking('web', '192.0.2.84'))
+  assert.equal(await addressOf(server, 'web'), '192.0.2.84')
+  const cure = /set spec\.allowExternalIPs: true in IPAddressPool gateways/
+  assert.match(await warningOf('envoy', 'externalIPIgnored'), cure)
+  assert.match(await warningOf('web', 'addressUsedTwice'), cure)
+  assert.match(explained('service', 'envoy'), cure)
+  await server.client.delete(service('web'))
+})
+
+test('with the pool of the guide, both have their addresses announced, and the status of NGINX is never written', async () => {
+  await apply(server.client, POOL)
+  await gateway(ADDRESSED, 'older', { by: 'nginx-2-6', ip: '192.0.2.85' })
+  await serves('envoy', '192.0.2.84')
+  await serves('older', '192.0.2.85')
+  await serves('nginx', '192.0.2.64')
+  await until(
+    () => explained('service', 'nginx').includes(`192.0.2.64 is announced by ${NODE}`),
+    'explain to name the node',
+    30_000,
+  )
+  assert.ok(!writesSince(server, 0).includes('patch services nginx'))
+})
+
+test('a Gateway that names the address of another Service does not drive it out, and both hear of it', async () => {
+  await gateway(ADDRESSED, 'late', { by: 'nginx', ip: '192.0.2.81' })
+  assert.match(await warningOf('late', 'addressUsedTwice'), /^default\/istio has 192\.0\.2\.81 in its status/)
+  assert.match(await warningOf('istio', 'addressUsedTwice'), /^default\/late has 192\.0\.2\.81 in its status/)
+  await serves('istio', '192.0.2.81')
+  await server.client.delete(service('late'))
+})
+
+test('a pool that loses both fields, as with the definitions of MetalLB: Envoy keeps its address, NGINX is silent', async () => {
+  await apply(server.client, [pool('gateways', '192.0.2.64/27')])
+  await answersSoon(tap, '192.0.2.64', false)
+  await serves('envoy', '192.0.2.84')
+})
+
+test('--lb-class of the guide serves Services without a class, and those of NGINX', async () => {
+  await start(2, LB_CLASS)
+  await serves('nginx', '192.0.2.64')
+  await serves('envoy', '192.0.2.84')
+  await server.client.create(service('next'))
+  assert.equal(await addressOf(server, 'next'), '192.0.2.66')
+})

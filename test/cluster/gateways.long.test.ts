@@ -1,0 +1,12 @@
+// SPDX-License-Identifier: Apache-2.0
+import { execFileSync } from 'node:child_process'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { runTestsInNamespace } from '../lab/wire-namespace.ts'
+
+test('docs/guides/gateways.md (gateways-cases.ts, in a network namespace)', async () => {
+  // Here, because nothing can be downloaded in the namespace.
+  const definitions = execFileSync(join(import.meta.dirname, '../../tools/build-gateway-api'), { encoding: 'utf8' })
+  process.env['GATEWAY_API_DEFINITIONS'] = definitions.trim()
+  await runTestsInNamespace(join(import.meta.dirname, 'gateways-cases.ts'))
+})
