@@ -272,3 +272,9 @@ test('whatever is sent, an object with a name is trimmed to one with metadata in
     }),
   )
 })
+
+test('of the externalIPs of a Service, the first 16 are kept', () => {
+  const externalIPs = Array.from({ length: 200 }, (_, at) => `192.0.2.${at}`)
+  const kept = new Trimmer(SERVICES).trim({ metadata: META, spec: { externalIPs } })
+  assert.deepEqual(kept?.spec, { externalIPs: externalIPs.slice(0, 16) })
+})

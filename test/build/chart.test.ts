@@ -287,6 +287,7 @@ const TAKEN: [values: string, template: string, ...rendered: string[]][] = [
   ],
   [`fleet: {${DNS}}`, 'fleet-dns', 'loadBalancerIPs: "192.0.2.53,2001:db8::53"\n', 'ipFamilies: [IPv4, IPv6]\n'],
   [`{loadBalancerClass: 'lan,metallb.io/own', fleet: {${DNS}}}`, 'fleet-dns', 'loadBalancerClass: lan\n'],
+  [`{loadBalancerClass: 'lan,none', fleet: {${DNS}}}`, 'fleet-dns', 'type: LoadBalancer\n  selector:\n'],
   [`{networkpolicies: {enabled: true}, fleet: {${DNS}}}`, 'networkpolicies', '{port: dns, protocol: UDP}\n'],
   [
     `fleet: {${FLEET}, externalDNS: {enabled: true}}`,

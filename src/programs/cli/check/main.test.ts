@@ -184,3 +184,13 @@ for (const [name, args, input, status, said] of COMMANDS) {
     assert.equal(result.status, status)
   })
 }
+
+test('check and simulate agree that objects in another namespace count only with --namespace', () => {
+  const input = POOL.replace('lan', 'lan\n  namespace: lb')
+  const complains = (...args: readonly string[]) => {
+    const { stdout } = spawnSync(join(ROOT, 'bin/metallb'), [...args, '-'], { input, encoding: 'utf8' })
+    return /only counts? in metallb-system.*--namespace/.test(stdout)
+  }
+  assert.deepEqual([complains('check'), complains('simulate')], [true, true])
+  assert.deepEqual([complains('check', '--namespace=lb'), complains('simulate', '--namespace=lb')], [false, false])
+})
