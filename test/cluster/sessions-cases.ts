@@ -133,6 +133,7 @@ test('a wrong password is named by an event of the BGPPeer, by its session, and 
 
 test('a wrong ASN is named in the same places', async () => {
   await client.delete(peer('password', {}))
+  await sessionsAre(0) // else the speaker may hear of the right password first, and that session comes up
   await apply(client, [secret('right'), peer('asn', { peerASN: 64999 })])
   const words = /the peer says it is AS 64501, expected 64999/
   await sessionIs('asn', words)
