@@ -1,32 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A real HAProxy, from Debian's package, with the settings that it has in the chart. */
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
-import type { Host } from './host.ts'
-import { Program } from './program.ts'
+import { CONTROL_SETTINGS, type ControlPlan, startHaproxy } from './control-port.ts'
+import type { Program } from './program.ts'
 import { until } from './wait.ts'
 
-export type BalancerPlan = Readonly<{
-  /** For its files. */
-  directory: string
-  /** Address and port where it listens, such as `*:80` → its backend, such as `80:default:shop`. */
-  ports: Readonly<Record<string, string>>
-  /** Where it runs; absent: in our network namespace. */
-  host?: Host
-}>
+export type BalancerPlan = ControlPlan &
+  Readonly<{
+    /** Address and port where it listens, such as `*:80` → its backend, such as `80:default:shop`. */
+    ports: Readonly<Record<string, string>>
+  }>
 
 const SETTINGS = join(import.meta.dirname, '../deploy/helm/metallb/files/haproxy.cfg')
-/** The directory of the socket in the chart. */
-const RUN = '/run/haproxy'
-
-/** The runtime socket, for `--balancer-socket`. */
-export function balancerSocketIn(directory: string): string {
-  return join(directory, 'runtime.sock')
-}
+/** Where a kubelet asks whether the Pod is ready. */
+export const READINESS_PORT = 17_474
 
 /** The file haproxy.cfg. A test compares it with that of the chart. */
-export function balancerConfiguration({ directory, ports }: Pick<BalancerPlan, 'directory' | 'ports'>): string {
+export function balancerConfiguration(ports: BalancerPlan['ports']): string {
   const sections = Object.entries(ports).map(
     ([place, backend]) => `listen ${backend}
   bind ${place}
@@ -35,18 +27,22 @@ export function balancerConfiguration({ directory, ports }: Pick<BalancerPlan, '
   server waiting 127.0.0.1:1 backup no-check
 `,
   )
-  return [readFileSync(SETTINGS, 'utf8').replace(RUN, directory), ...sections].join('')
+  const waiting = Object.values(ports).map((backend) => `{ srv_is_up(${backend}/waiting) }`)
+  const readiness = `frontend readiness
+  mode http
+  bind "\${POD_IP}:${READINESS_PORT}"
+  timeout client 5s
+  monitor-uri /readyz
+  monitor fail if ${waiting.join(' ')}
+`
+  return [CONTROL_SETTINGS, readFileSync(SETTINGS, 'utf8'), ...sections, readiness].join('')
 }
 
 /** Resolves when it accepts connections. */
-export async function startBalancer({ host, ...plan }: BalancerPlan): Promise<Program> {
-  const { directory } = plan
-  mkdirSync(directory, { recursive: true })
-  const file = join(directory, 'haproxy.cfg')
-  writeFileSync(file, balancerConfiguration(plan))
-  const command = ['setpriv', '--pdeathsig', 'KILL', 'haproxy', '-db', '-f', file]
-  const program = new Program({ name: 'haproxy', command, ...(host && { host }) }, directory)
-  const accepts = async () => (await isListening(balancerSocketIn(directory))) || undefined
+export async function startBalancer(plan: BalancerPlan): Promise<Program> {
+  const socket = join(plan.directory, 'runtime.sock')
+  const program = startHaproxy(plan, socket, balancerConfiguration(plan.ports))
+  const accepts = async () => (await isListening(socket)) || undefined
   await until(accepts, () => `HAProxy does not start. ${program.describe()}`)
   return program
 }

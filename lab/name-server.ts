@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A real PowerDNS, from Debian's package, with the settings that it has in the chart. */
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Host } from './host.ts'
 import { Program } from './program.ts'
@@ -11,10 +11,10 @@ export type NameServerPlan = Readonly<{
   /** Where it answers DNS. */
   address: string
   port: number
-  /** Of its HTTP API, on 127.0.0.1. */
+  /** Of its HTTP API, on 127.0.0.1. `startHaproxy` opens a control port for it. */
   apiPort: number
-  /** Content of pdns.conf, with the API key. */
-  configuration?: string
+  /** The directory with pdns.conf, which has the API key. */
+  keys: string
   /** Where it runs; absent: in our network namespace. */
   host?: Host
 }>
@@ -22,18 +22,12 @@ export type NameServerPlan = Readonly<{
 const SETTINGS = join(import.meta.dirname, '../deploy/helm/metallb/files/pdns.conf')
 const READY = 'Creating backend connection for TCP'
 
-/** The file with the API key, for `--dns-key-file`. */
-export function keyFileIn(directory: string): string {
-  return join(directory, 'pdns.conf')
-}
-
 /** Resolves when it answers. */
 export async function startNameServer(plan: NameServerPlan): Promise<Program> {
-  const { directory, address, port, apiPort, configuration = 'api-key=of-the-lab\n', host } = plan
+  const { directory, address, port, apiPort, keys, host } = plan
   mkdirSync(directory, { recursive: true })
-  writeFileSync(keyFileIn(directory), configuration, { mode: 0o600 })
   const own = [
-    `config-dir=${directory}`,
+    `config-dir=${keys}`,
     `socket-dir=${directory}`,
     `lmdb-filename=${join(directory, 'zones')}`,
     `local-address=${address}`,

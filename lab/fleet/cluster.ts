@@ -91,7 +91,7 @@ export class FleetCluster {
 
   /**
    * Installs the fleet controller with the name of this cluster, starts it with further arguments, and resolves to the
-   * Secret for the others. `publishes`: with a DNS server and a balancer beside it.
+   * Secret for the others. `publishes`: with a DNS server and a balancer.
    */
   async joinFleet(args: readonly string[] = [], { publishes = false } = {}): Promise<string> {
     await apply(this.server.client, join(DEPLOY, 'fleet/fleet.yaml'))
@@ -104,7 +104,7 @@ export class FleetCluster {
     this.#fleetArgs = [...args, ...(this.#front?.flags ?? [])]
     const told = [{ op: 'add', path: '/spec/template/spec/containers/0/args', value: this.#fleetArgs }]
     await this.kubectl(['-n', NAMESPACE, 'patch', 'deployment/fleet', '--type=json', '-p', JSON.stringify(told)])
-    await this.#front?.start()
+    await this.#front?.install(this.server.client)
     await this.#startFleetController()
     return await this.kubectl(['metallb', 'fleet', 'secret', this.name])
   }

@@ -43,7 +43,7 @@ export const ZONE = 'example.com'
 export const HOSTNAME = `demo.${ZONE}`
 /** Also of a GlobalService: each cluster has an address of its own for it. */
 export const SITE = 'site'
-/** The balancer of all clusters, and where it listens beside the fleet controller. */
+/** The balancer of all clusters, and where it listens in its Pod. */
 export const BALANCER = { name: 'metallb-balancer', address: '192.168.100.200', port: 8080 }
 /** By cluster: what its own pool has, and the address that `site` asks for. */
 const OWN: Readonly<Record<string, Readonly<{ range: string; address: string }>>> = {
@@ -70,7 +70,7 @@ export function siteObjects(plan: ClusterPlan): Manifest[] {
   ]
 }
 
-/** The balancer beside the fleet controllers, as the chart makes it: all clusters announce its address. */
+/** The balancer, as the chart makes it: all clusters announce its address. */
 export function balancerObjects(plan: ClusterPlan): Manifest[] {
   const { name, address, port } = BALANCER
   const pool = metallb('IPAddressPool', name, { addresses: [`${address}/32`], autoAssign: false })

@@ -119,7 +119,6 @@ const CHANGES: readonly (readonly [string, Partial<ZoneContent>, readonly string
   ['another type', { sets: [set('x', 'A', '1', '2'), set('y', 'LUA', 'A')] }, ['y 10 A ', 'y 10 LUA A']],
   ['a name that is gone', { sets: [set('x', 'A', '1', '2')] }, ['y 10 A ']],
   ['a name that is kept', { sets: [set('x', 'A', '1', '2')], kept: new Set(['y']) }, []],
-  ['all are kept until the GlobalServices are known', { sets: [], kept: 'all' }, []],
 ]
 for (const [name, wanted, expected] of CHANGES) {
   test(`changes: ${name}`, () => {

@@ -21,7 +21,7 @@ export type NamedTargets = Readonly<{ ttlSeconds: number; targets: readonly Targ
 export type ZoneContent = Readonly<{
   sets: readonly RecordSet[]
   /** Names whose targets are not known, with a dot at the end: what the server has for them stays. */
-  kept: ReadonlySet<string> | 'all'
+  kept: ReadonlySet<string>
 }>
 
 /** For how long a resolver remembers that a name does not exist, in seconds: so soon a new one is found. */
@@ -144,7 +144,7 @@ function othersIn(found: readonly RecordSet[], { sets }: ZoneContent): readonly 
 }
 
 function isKept({ name, type }: RecordSet, { kept }: ZoneContent): boolean {
-  return type === 'SOA' || kept === 'all' || kept.has(name)
+  return type === 'SOA' || kept.has(name)
 }
 
 function isAlike(old: RecordSet | undefined, set: RecordSet): boolean {

@@ -99,3 +99,13 @@ test('lease: sure of it before the moment, not at it', () => {
   )
   assert.equal(isSure({ ...leading, role: 'follower' }, 0), false)
 })
+
+test('another replica holds the Lease for its duration after a renewal, however often we fail to take it', () => {
+  const [held] = step(fresh, { type: 'seen', record: lease('you', '5'), atMs: 3 })
+  const [failed] = step(step(held, { type: 'due', atMs: 4003 })[0], { type: 'failed', atMs: 5500 })
+  const [released] = step(held, { type: 'seen', record: lease('', '6'), atMs: 10 })
+  assert.deepEqual(
+    [held, failed, released].map(({ heldUntilMs }) => heldUntilMs),
+    [4003, 4003, 10],
+  )
+})

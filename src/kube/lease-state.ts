@@ -51,6 +51,8 @@ export type LeaseState = Readonly<{
   attemptAtMs: number
   /** The leader is sure of the Lease before this time. */
   sureUntilMs: number
+  /** Another replica holds the Lease before this time, by its last renewal that was seen. */
+  heldUntilMs: number
   /** A write is in progress. */
   writing: boolean
   /** The Lease is to be released as soon as no write is in progress. */
@@ -91,6 +93,7 @@ export function initialState(self: Candidate): LeaseState {
     record: undefined,
     attemptAtMs: Number.POSITIVE_INFINITY,
     sureUntilMs: Number.NEGATIVE_INFINITY,
+    heldUntilMs: Number.NEGATIVE_INFINITY,
     writing: false,
     stopping: false,
   }
@@ -150,7 +153,7 @@ function see(state: LeaseState, record: LeaseRecord | null, atMs: number): Step 
   // The Lease may be ours because of a request that seemed to fail. Then another renewal sets until when we hold it.
   const isFree = record === null || record.holder === '' || isOurs || isOfFormerSelf(state.self, record)
   const attemptAtMs = isFree ? atMs : atMs + Math.min(record.durationMs, MAX_DURATION_MS)
-  return attempt({ ...known, attemptAtMs }, atMs)
+  return attempt({ ...known, attemptAtMs, heldUntilMs: attemptAtMs }, atMs)
 }
 
 /** A kubelet restarts a container only after its previous process has ended. */

@@ -90,6 +90,11 @@ export class LeaderElection {
     return isSure(this.#state, this.#options.bootMs())
   }
 
+  /** Whether another replica is known to hold the Lease now. While the API server is away, none is. */
+  isHeldByAnother(): boolean {
+    return this.#isFollowing && this.#options.bootMs() < this.#state.heldUntilMs
+  }
+
   /** The last known holder of the Lease; '' if there is none. */
   get holder(): string {
     return this.#state.record?.holder ?? ''

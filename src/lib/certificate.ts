@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Creates self-signed X.509 certificates (RFC 5280) for TLS servers. Callers trust the certificate itself, so it is its
+ * Creates self-signed X.509 certificates (RFC 5280) for TLS. Callers trust the certificate itself, so it is its
  * own authority. Keys are RSA-2048 in PKCS#1, which MetalLB can read, so that a cluster can go back to MetalLB.
  */
 import { createHash, generateKeyPair, type KeyObject, randomBytes, sign } from 'node:crypto'
@@ -75,8 +75,8 @@ export function time(wallMs: number): Buffer {
 export type Identity = Readonly<{ cert: string; key: string }>
 /** Milliseconds since 1970, truncated to whole seconds. */
 export type Validity = Readonly<{ notBeforeMs: number; notAfterMs: number }>
-/** Who the certificate is for, and the names that callers may use for the server. */
-export type ServerNames = Readonly<{ commonName: string; dnsNames: readonly string[] }>
+/** Who the certificate is for, and the names that callers may use for the server. `isClient`: it is for a client instead. */
+export type ServerNames = Readonly<{ commonName: string; dnsNames: readonly string[]; isClient?: boolean }>
 
 const KEY_BITS = 2048
 const SHA256_WITH_RSA = sequence(oid('1.2.840.113549.1.1.11'), nothing())
@@ -90,19 +90,23 @@ const BASIC_CONSTRAINTS = '2.5.29.19'
 const AUTHORITY_KEY_IDENTIFIER = '2.5.29.35'
 const EXTENDED_KEY_USAGE = '2.5.29.37'
 const SERVER_AUTH = '1.3.6.1.5.5.7.3.1'
+const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2'
 
 /** §4.2.1.3, bits from the left: digitalSignature, keyEncipherment and keyCertSign. */
 const SERVES_AND_SIGNS = bits(Buffer.from([0b1010_0100]), 2)
 
-/** Creates a key, and a certificate of it for a TLS server. */
-export async function makeCertificate({ commonName, dnsNames }: ServerNames, validity: Validity): Promise<Identity> {
+/** Creates a key, and a certificate of it for a TLS server or client. */
+export async function makeCertificate(
+  { commonName, dnsNames, isClient }: ServerNames,
+  validity: Validity,
+): Promise<Identity> {
   const { publicKey, privateKey } = await promisify(generateKeyPair)('rsa', { modulusLength: KEY_BITS })
   const name = sequence(attribute(ORGANIZATION, 'metallb'), attribute(COMMON_NAME, commonName))
   const keyId = keyIdOf(publicKey)
   const extensions = [
     extension(BASIC_CONSTRAINTS, sequence(boolean(true)), { critical: true }),
     extension(KEY_USAGE, SERVES_AND_SIGNS, { critical: true }),
-    extension(EXTENDED_KEY_USAGE, sequence(oid(SERVER_AUTH))),
+    extension(EXTENDED_KEY_USAGE, sequence(oid(isClient ? CLIENT_AUTH : SERVER_AUTH))),
     extension(SUBJECT_ALT_NAME, sequence(...dnsNames.map((dnsName) => implicit(2, Buffer.from(dnsName))))), // §4.2.1.6
     extension(SUBJECT_KEY_IDENTIFIER, octets(keyId)),
     // By it, callers that trust several certificates of this name find the right one.

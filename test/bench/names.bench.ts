@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/** From a decision of the fleet controller until the DNS server beside it answers so, with 1,000 other names. */
+/** From a decision of the fleet controller until its DNS server answers so, with 1,000 other names. */
 import { Resolver } from 'node:dns/promises'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { keyFileIn, startNameServer } from '../../lab/name-server.ts'
+import { mountControlKeys, serversAt, startHaproxy } from '../../lab/control-port.ts'
+import { startNameServer } from '../../lab/name-server.ts'
 import { until } from '../../lab/wait.ts'
 import { systemClock as clock } from '../../src/lib/clock.ts'
 import { createLog } from '../../src/lib/log.ts'
@@ -13,6 +14,7 @@ import { decided, SETUP, ZONE } from '../interop/names-scene.ts'
 import { type Figure, median } from './figure.ts'
 
 const [PORT, API_PORT] = [22_053, 22_081]
+const POD_IP = '127.0.22.1'
 const NAMES = 1000
 const ROUNDS = 20
 const BOUND_MS = 100
@@ -24,10 +26,12 @@ const nameOf = (index: number) => `name-${index}.${ZONE}`
 /** Two clusters take turns in serving. */
 export async function bench(): Promise<readonly Figure[]> {
   const directory = mkdtempSync(join(tmpdir(), 'metallb-names-'))
-  const server = await startNameServer({ directory, address: '127.0.0.1', port: PORT, apiPort: API_PORT })
+  const keys = await mountControlKeys(directory)
+  const control = startHaproxy({ directory, keys, podIp: POD_IP }, `127.0.0.1:${API_PORT}`)
+  const server = await startNameServer({ directory, keys, address: '127.0.0.1', port: PORT, apiPort: API_PORT })
   const publisher = new NamesPublisher({
     setup: SETUP,
-    server: { port: API_PORT, keyFile: keyFileIn(directory) },
+    servers: serversAt(keys, POD_IP),
     resolver: '127.0.0.1:1',
     clock,
     hasExternalDns: false,
@@ -55,7 +59,7 @@ export async function bench(): Promise<readonly Figure[]> {
     ]
   } finally {
     publisher.close()
-    server.signal('SIGKILL')
+    for (const program of [control, server]) program.signal('SIGKILL')
     await server.ended()
     rmSync(directory, { recursive: true })
   }

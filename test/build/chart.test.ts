@@ -2,11 +2,13 @@
 /** The chart as Helm renders it, without a cluster: what is kept of its output, and what it says to wrong values. */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { readFileSync } from 'node:fs'
+import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { Document, parseAllDocuments, stringify } from 'yaml'
+import { Document, parse, parseAllDocuments, stringify } from 'yaml'
 import { balancerConfiguration } from '../../lab/balancer.ts'
+import { scratchDirectory } from '../../lab/cluster/scratch.ts'
+import { mountControlKeys } from '../../lab/control-port.ts'
 import { fieldAt, listAt, textAt } from '../../src/lib/unchecked.ts'
 import { CHART, defaults, helm, keptOutputs, render } from '../../tools/chart.ts'
 import { renderParent } from './parent-chart.ts'
@@ -79,12 +81,36 @@ for (const [values, missing] of ALERTS) {
   })
 }
 
-test('HAProxy accepts its configuration, which is the one of the lab', () => {
+test('HAProxy accepts its configuration, which is the one of the lab', async () => {
   const rendered = parseAllDocuments(render(`fleet: {${FLEET}, ${BALANCER}}`)).map((document) => document.toJS())
   const file = rendered.map((object) => textAt(object, 'data', 'haproxy.cfg')).find((text) => text !== '')
   const ports = { ':::20000 v4v6': '443:default:shop.v2:8443', ':::20001 v4v6': '80:default:shop' }
-  assert.equal(file, balancerConfiguration({ directory: '/run/haproxy', ports }))
-  execFileSync('sh', ['-c', 'cat | haproxy -c -f /dev/stdin'], { input: file, stdio: 'pipe' })
+  assert.equal(file, balancerConfiguration(ports))
+  const input = file.replaceAll('/etc/metallb/control', await mountControlKeys(scratchDirectory('keys')))
+  const check = 'cat | POD_IP=2001:db8::1 CONTROLLED=/run/haproxy/runtime.sock haproxy -c -f /dev/stdin'
+  execFileSync('sh', ['-c', check], { input, stdio: 'pipe' })
+})
+
+/** Of the Pods, by Deployment. */
+function templatesOf(...args: readonly string[]): ReadonlyMap<unknown, string> {
+  const text = helm(['template', 'metallb', ...args, '--values', '-'], `fleet: {${DNS}, ${BALANCER}}`)
+  const objects = parseAllDocuments(text).filter((document) => document.get('kind') === 'Deployment')
+  return new Map(objects.map((one) => [one.getIn(['metadata', 'name']), String(one.getIn(['spec', 'template']))]))
+}
+
+test('another version of the chart, of our image and of the values of the fleet leaves PowerDNS and HAProxy running', () => {
+  const chart = scratchDirectory('chart')
+  cpSync(CHART, chart, { recursive: true })
+  const about = { ...parse(readFileSync(join(CHART, 'Chart.yaml'), 'utf8')), version: '9.0.0', appVersion: 'v9.0.0' }
+  writeFileSync(join(chart, 'Chart.yaml'), stringify(about))
+  const before = templatesOf(CHART)
+  const after = templatesOf(chart, '--set', 'fleet.logLevel=debug,fleet.dns.nameServers.c=203.0.113.53')
+  assert.deepEqual(Object.fromEntries([...before].map(([name, template]) => [name, after.get(name) === template])), {
+    'metallb-balancer': true,
+    'metallb-controller': false,
+    'metallb-dns': true,
+    'metallb-fleet': false,
+  })
 })
 
 test('Kubernetes before 1.30 gets no ValidatingAdmissionPolicy, which it does not know', () => {
@@ -282,8 +308,14 @@ const TAKEN: [values: string, template: string, ...rendered: string[]][] = [
     `fleet: {${DNS}}`,
     'fleet',
     '--dns-name-servers=a=192.0.2.53,a=2001:db8::53,b=198.51.100.53\n',
-    'image: docker.io/powerdns/pdns-auth-',
-    'secretName: metallb-dns}',
+    'secretName: metallb-control-keys\n',
+  ],
+  [`fleet: {${DNS}}`, 'fleet-dns', 'image: docker.io/powerdns/pdns-auth-', 'image: docker.io/library/haproxy:3.4\n'],
+  [
+    `{podDisruptionBudget: {enabled: true}, fleet: {${DNS}}}`,
+    'availability',
+    'name: metallb-dns\n',
+    'name: metallb-fleet\n',
   ],
   [`fleet: {${DNS}}`, 'fleet-dns', 'loadBalancerIPs: "192.0.2.53,2001:db8::53"\n', 'ipFamilies: [IPv4, IPv6]\n'],
   [`{loadBalancerClass: 'lan,metallb.io/own', fleet: {${DNS}}}`, 'fleet-dns', 'loadBalancerClass: lan\n'],
@@ -298,16 +330,12 @@ const TAKEN: [values: string, template: string, ...rendered: string[]][] = [
   [`fleet: {${FLEET}, externalDNS: {enabled: true}}`, 'fleet-external-dns', '[dnsendpoints]\n', 'name: metallb-fleet,'],
   [`{networkpolicies: {enabled: true}, fleet: {${FLEET}}}`, 'networkpolicies', 'name: metallb-fleet\n'],
   [`{prometheus: {serviceMonitor: {enabled: true}}, fleet: {${FLEET}}}`, 'monitoring', 'name: metallb-fleet\n'],
-  [
-    `fleet: {${FLEET}, ${BALANCER}}`,
-    'fleet',
-    'image: docker.io/library/haproxy:3.4\n',
-    '{name: balancer-443, containerPort: 20000}',
-    '--balancer-socket=/run/haproxy/runtime.sock\n',
-  ],
+  [`fleet: {${FLEET}, ${BALANCER}}`, 'fleet', '--balancer\n'],
   [
     `fleet: {${FLEET}, ${BALANCER}}`,
     'fleet-balancer',
+    'image: docker.io/library/haproxy:3.4\n',
+    '{name: balancer-443, containerPort: 20000}',
     'metallb.io/loadBalancerIPs: "2001:db8::80"\n',
     'ipFamilies: [IPv6]\n',
     'port: 443, targetPort: balancer-443}',

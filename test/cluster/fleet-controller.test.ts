@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { after, before, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { balancerSocketIn, startBalancer } from '../../lab/balancer.ts'
+import { startBalancer } from '../../lab/balancer.ts'
 import type { ApiClient, Manifest } from '../../lab/cluster/api-client.ts'
 import { type ApiServer, startApiServer } from '../../lab/cluster/api-server.ts'
 import { apply, applyCrds, readManifests } from '../../lab/cluster/apply.ts'
@@ -18,6 +18,7 @@ import { createNode, endpointSlice, namespace, pool, service } from '../../lab/c
 import { observed } from '../../lab/cluster/observe.ts'
 import { ClusterProgram } from '../../lab/cluster/program.ts'
 import { scratchDirectory } from '../../lab/cluster/scratch.ts'
+import { mountControlKeys, showServerPod } from '../../lab/control-port.ts'
 import type { Program } from '../../lab/program.ts'
 import { until } from '../../lab/wait.ts'
 import { testStolenCluster } from './stolen-cluster-cases.ts'
@@ -46,6 +47,8 @@ const SHARED = { 'fleet.metallb.io/shared': 'true' }
 const [WEB_PORT, BALANCER_PORT] = [28_480, 28_481]
 const BALANCER = {
   directory: scratchDirectory('balancer'),
+  keys: await mountControlKeys(scratchDirectory('keys')),
+  podIp: '127.0.28.1',
   ports: { [`127.0.0.1:${BALANCER_PORT}`]: `${WEB_PORT}:default:web` },
 }
 const clusters: Cluster[] = []
@@ -107,7 +110,7 @@ function start(name: string, server: ApiServer): ClusterProgram {
     `--run-dir=${scratchDirectory('run')}`,
     '--log-level=debug',
     NETWORKS,
-    ...(name === 'a' ? [`--balancer-socket=${balancerSocketIn(BALANCER.directory)}`] : []),
+    ...(name === 'a' ? ['--balancer', `--control-keys=${BALANCER.keys}`] : []),
   ])
 }
 
@@ -118,6 +121,7 @@ before(async () => {
   await Promise.all(servers.map(({ client }, index) => furnish(client, NODES[index] ?? '')))
   for (const [index, server] of servers.entries()) {
     const name = 'ab'[index] ?? ''
+    if (name === 'a') await showServerPod(server.client, 'balancer', BALANCER.podIp)
     clusters.push({ name, server, program: start(name, server) })
   }
   const secrets = clusters.map((one) => secretFor(one))

@@ -87,20 +87,19 @@ const STRANGERS = `{enabled: true, cluster: a,
 
 const has = (what: unknown, part: string) => JSON.stringify(what).includes(part)
 
-test('PowerDNS and HAProxy, which strangers talk to, have no token', async () => {
-  const template = fieldAt(objectsOf(render(`fleet: ${STRANGERS}`)).get('Deployment metallb-fleet'), 'spec', 'template')
-  const spec = { ...Object(fieldAt(template, 'spec')), serviceAccountName: 'fleet' }
-  const body = { apiVersion: 'v1', kind: 'Pod', metadata: { name: 'fleet' }, spec }
-  const path = '/api/v1/namespaces/metallb-system/pods?dryRun=All'
-  const pod = await server.client.request('POST', path, { body })
-  const volumes = [fieldAt(pod, 'spec', 'volumes')].flat().filter((volume) => has(volume, 'serviceAccountToken'))
-  assert.deepEqual(
-    volumes.map((volume) => fieldAt(volume, 'name')),
-    ['token'],
-  )
-  const containers = [fieldAt(pod, 'spec', 'containers')].flat()
-  const mounts = containers.map((one) => [fieldAt(one, 'name'), has(fieldAt(one, 'volumeMounts'), '"token"')])
-  assert.deepEqual(Object.fromEntries(mounts), { balancer: false, fleet: true, dns: false })
+test('PowerDNS and HAProxy, which strangers talk to, have no token and no key of the fleet controller', async () => {
+  const objects = objectsOf(render(`fleet: ${STRANGERS}`))
+  for (const name of ['fleet', 'dns', 'balancer']) {
+    const template = fieldAt(objects.get(`Deployment metallb-${name}`), 'spec', 'template')
+    const spec = { ...Object(fieldAt(template, 'spec')), serviceAccountName: 'fleet' }
+    const body = { apiVersion: 'v1', kind: 'Pod', metadata: { name }, spec }
+    const pod = await server.client.request('POST', '/api/v1/namespaces/metallb-system/pods?dryRun=All', { body })
+    const volumes = [fieldAt(pod, 'spec', 'volumes')].flat()
+    for (const secret of ['serviceAccountToken', 'fleet.pem'])
+      assert.equal(has(volumes, secret), name === 'fleet', name)
+    // A volume without items has all files of its Secret.
+    assert.ok(volumes.every((volume) => has(volume, '"items"') || !has(volume, 'secretName')))
+  }
 })
 
 testStolenTokens(() => server)

@@ -1,11 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Names as the chart installs them: the Secret with the API key, PowerDNS, and the fleet controller with the flags and
- * rights that the chart gives it. There is no kubelet, so the two run here.
+ * Names and balancer as the chart installs them: the Secret with the keys, PowerDNS, HAProxy, and the controllers with the flags and
+ * rights that the chart gives them. There is no kubelet, so they run here.
  */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
+import { Resolver } from 'node:dns/promises'
+import { once } from 'node:events'
+import { createServer, get } from 'node:http'
+import { text } from 'node:stream/consumers'
 import { after, before, test } from 'node:test'
+import { startBalancer } from '../../lab/balancer.ts'
 import type { Manifest } from '../../lab/cluster/api-client.ts'
 import { type ApiServer, startApiServer } from '../../lab/cluster/api-server.ts'
 import { apply } from '../../lab/cluster/apply.ts'
@@ -16,9 +21,12 @@ import { observed } from '../../lab/cluster/observe.ts'
 import { ClusterProgram, LAUNCHER } from '../../lab/cluster/program.ts'
 import { scratchDirectory } from '../../lab/cluster/scratch.ts'
 import { run } from '../../lab/command.ts'
-import { keyFileIn, startNameServer } from '../../lab/name-server.ts'
+import { mountControlKeys, showServerPod, startHaproxy } from '../../lab/control-port.ts'
+import { startNameServer } from '../../lab/name-server.ts'
 import type { Program } from '../../lab/program.ts'
 import { until } from '../../lab/wait.ts'
+import { sleep, systemClock } from '../../src/lib/clock.ts'
+import { fieldsOf, listAt } from '../../src/lib/unchecked.ts'
 import { CHART, helm } from '../../tools/chart.ts'
 
 const VALUES = `
@@ -26,43 +34,85 @@ fleet:
   enabled: true
   cluster: a
   dns: {enabled: true, zones: [lb.example.com], nameServers: {a: 127.0.0.1, b: 198.51.100.53}}
-  balancer: {enabled: true, address: 203.0.113.80, ports: {80: default/shop}}
+  balancer: {enabled: true, address: 203.0.113.80, ports: {80: default/web}}
 `
 /** The GlobalService that the chart makes. Its definition comes with the same chart, which Helm refuses in a first installation. */
 const WEBHOOKS = '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/metallb-webhook-configuration'
 const BALANCER = `/apis/fleet.metallb.io/v1alpha1/namespaces/${NAMESPACE}/globalservices/metallb-balancer`
 const GLOBAL = '/apis/fleet.metallb.io/v1alpha1/namespaces/default/globalservices'
-const [PORT, API_PORT] = [21_053, 21_081]
-/** Of a resolver that does not find our name server. */
-const [OTHER_PORT, OTHER_API_PORT] = [21_054, 21_082]
-const directory = scratchDirectory('names')
-const runDirectory = scratchDirectory('run')
+const PORT = 21_053
+/** Two Pods of PowerDNS. */
+const DNS_PODS = [1, 2].map((number) => ({
+  directory: scratchDirectory('names'),
+  podIp: `127.0.21.${number}`,
+  address: `127.0.21.${number}`,
+  port: PORT,
+  apiPort: 21_080 + number,
+}))
+const AT = '@127.0.21.1'
+/** A resolver that does not find our name server. */
+const RESOLVER = { directory: scratchDirectory('resolver'), address: '127.0.0.1', port: 21_054, apiPort: 21_083 }
+const [BALANCER_IP, BALANCER_PORT, WEB_PORT] = ['127.0.21.3', 21_080, 21_088]
+/** The address of the Service `web`, before and after it has moved. */
+const [WEB, MOVED] = ['127.0.21.4', '127.0.21.5']
+const keys = scratchDirectory('keys')
+let runDirectory = ''
 let server: ApiServer
-let nameServer: Program
-let resolver: Program
+const nameServers: Program[] = []
+const others: Program[] = []
+let balancer: Program
+const programs: ClusterProgram[] = []
+/** The latest fleet controller. */
 let program: ClusterProgram
 
-function install(command: string): void {
-  helm([command, 'metallb', CHART, '-n', NAMESPACE, '--kubeconfig', server.kubeconfig, '--values', '-'], VALUES)
+function install(...args: readonly string[]): void {
+  helm([...args, 'metallb', CHART, '-n', NAMESPACE, '--kubeconfig', server.kubeconfig, '--values', '-'], VALUES)
 }
 
-/** What the file pdns.conf contains where the Secret is mounted. */
-async function configuration(): Promise<string> {
-  const secret = await server.client.get(`/api/v1/namespaces/${NAMESPACE}/secrets/metallb-dns`)
-  return Buffer.from(String(fieldAt(secret, 'data', 'pdns.conf')), 'base64').toString()
+/** What the files contain where the Secret is mounted. */
+async function secretFiles(): Promise<Readonly<Record<string, string>>> {
+  const secret = await server.client.get(`/api/v1/namespaces/${NAMESPACE}/secrets/metallb-control-keys`)
+  const files = Object.entries(fieldsOf(fieldAt(secret, 'data')))
+  return Object.fromEntries(files.map(([name, data]) => [name, Buffer.from(String(data), 'base64').toString()]))
 }
 
-/** The arguments about names that the chart gives to the fleet controller. */
-async function flags(): Promise<readonly string[]> {
-  const deployment = await server.client.get(`/apis/apps/v1/namespaces/${NAMESPACE}/deployments/metallb-fleet`)
-  const containers = [fieldAt(deployment, 'spec', 'template', 'spec', 'containers')].flat()
-  const args = [
-    fieldAt(
-      containers.find((one) => fieldAt(one, 'name') === 'fleet'),
-      'args',
-    ),
-  ].flat()
-  return args.map(String).filter((arg) => arg.startsWith('--dns-'))
+async function deployment(name: string): Promise<Manifest> {
+  return await server.client.get(`/apis/apps/v1/namespaces/${NAMESPACE}/deployments/metallb-${name}`)
+}
+
+async function containerOf(name: string): Promise<unknown> {
+  return listAt(await deployment(name), 'spec', 'template', 'spec', 'containers')[0]
+}
+
+/** Starts a program with the account, and with the arguments about names and balancer, that the chart gives to it. */
+async function start(name: 'controller' | 'fleet', ...more: readonly string[]): Promise<ClusterProgram> {
+  const args = listAt(await containerOf(name), 'args').map(String)
+  runDirectory = scratchDirectory('run')
+  const started = new ClusterProgram([
+    name === 'fleet' ? 'fleet-controller' : name,
+    `--kubeconfig=${server.kubeconfigFor(`metallb-${name}`)}`,
+    '--port=0',
+    '--health-probe-port=0',
+    `--run-dir=${runDirectory}`,
+    ...args.filter((arg) => /^--(?:dns-|balancer|control-)/.test(arg)),
+    ...more,
+  ])
+  programs.push(started)
+  return started
+}
+
+async function startFleetController(pod: string): Promise<ClusterProgram> {
+  const resolver = `--dns-resolver=${RESOLVER.address}:${RESOLVER.port}`
+  return await start('fleet', '--cluster=a', `--pod-name=${pod}`, `--control-keys=${keys}`, resolver)
+}
+
+/** Whether the probe of the chart calls each Pod of PowerDNS ready. */
+async function readiness(): Promise<readonly boolean[]> {
+  const command = listAt(await containerOf('dns'), 'readinessProbe', 'exec', 'command').map(String)
+  const probes = DNS_PODS.map(({ directory }) =>
+    run(command.map((word) => word.replace('/var/lib/powerdns', directory))),
+  )
+  return (await Promise.allSettled(probes)).map(({ status }) => status === 'fulfilled')
 }
 
 function globalService(name: string, ...hostnames: readonly string[]): Manifest {
@@ -71,26 +121,26 @@ function globalService(name: string, ...hostnames: readonly string[]): Manifest 
 }
 
 before(async () => {
-  server = await startApiServer({ users: [serviceAccount('metallb-fleet')] })
+  server = await startApiServer({ users: ['metallb-fleet', 'metallb-controller'].map((name) => serviceAccount(name)) })
   await server.client.create({ apiVersion: 'v1', kind: 'Namespace', metadata: { name: NAMESPACE } })
   install('install')
-  const place = { directory, address: '127.0.0.1', port: PORT, apiPort: API_PORT }
-  nameServer = await startNameServer({ ...place, configuration: await configuration() })
-  const other = { directory: scratchDirectory('resolver'), port: OTHER_PORT, apiPort: OTHER_API_PORT }
-  resolver = await startNameServer({ ...place, ...other })
-  const own = ['--cluster=a', '--port=0', '--health-probe-port=0', `--run-dir=${runDirectory}`, '--pod-name=fleet-1']
-  const places = [
-    `--dns-key-file=${keyFileIn(directory)}`,
-    `--dns-api-port=${API_PORT}`,
-    `--dns-resolver=127.0.0.1:${OTHER_PORT}`,
-    `--balancer-socket=${runDirectory}/no-haproxy.sock`,
-  ]
-  const kubeconfig = `--kubeconfig=${server.kubeconfigFor('metallb-fleet')}`
-  program = new ClusterProgram(['fleet-controller', kubeconfig, ...own, ...(await flags()), ...places])
+  const controller = await start('controller', '--webhook-mode=disabled', '--page-port=0')
+  await controller.said('created the Secret of the control ports')
+  await controller.stop()
+  await mountControlKeys(keys, await secretFiles())
+  for (const pod of DNS_PODS) {
+    nameServers.push(await startNameServer({ ...pod, keys }))
+    others.push(startHaproxy({ ...pod, keys }, `127.0.0.1:${pod.apiPort}`))
+    await showServerPod(server.client, 'dns', pod.podIp)
+  }
+  others.push(await startNameServer({ ...RESOLVER, keys }))
+  const ports = { [`${BALANCER_IP}:${BALANCER_PORT}`]: `80:default:web:${WEB_PORT}` }
+  balancer = await startBalancer({ directory: scratchDirectory('balancer'), keys, podIp: BALANCER_IP, ports })
+  await showServerPod(server.client, 'balancer', BALANCER_IP)
 })
 after(async () => {
-  await program.stop()
-  for (const one of [nameServer, resolver]) one.signal('SIGKILL')
+  await Promise.all(programs.map((one) => one.stop()))
+  for (const one of [...nameServers, ...others, balancer]) one.signal('SIGKILL')
   await server.stop()
 })
 
@@ -105,10 +155,16 @@ async function ready(name: string, reason: string): Promise<string> {
   return String(fieldAt(conditionOf(found), 'message'))
 }
 
-test('a fleet without GlobalServices has its zone', async () => {
-  const ask = ['dig', '@127.0.0.1', '-p', String(PORT), 'lb.example.com', 'NS', '+short']
-  const isThere = async () => (await run(ask)).includes('ns-b.lb.example.com.') || undefined
-  await until(isThere, () => `there is no zone; ${program.lastWords()}`, 30_000)
+test('the Pods of PowerDNS are ready when they have their zone, also in a fleet without GlobalServices', async () => {
+  assert.deepEqual(await readiness(), [false, false])
+  program = await startFleetController('fleet-1')
+  await until(
+    async () => (await readiness()).every(Boolean) || undefined,
+    () => `a Pod is not ready; ${program.lastWords()}`,
+    30_000,
+  )
+  const ask = ['dig', AT, '-p', String(PORT), 'lb.example.com', 'NS', '+short']
+  assert.match(await run(ask), /^ns-b\.lb\.example\.com\.$/m)
 })
 
 test('the name of a GlobalService leads to the address of its Service', async () => {
@@ -116,7 +172,7 @@ test('the name of a GlobalService leads to the address of its Service', async ()
   // As the controller does it, which does not run here.
   await server.client.patchStatus(service('shop'), { loadBalancer: { ingress: [{ ip: '192.0.2.10' }] } })
   await apply(server.client, [globalService('shop', 'shop.lb.example.com')])
-  const ask = ['dig', '@127.0.0.1', '-p', String(PORT), 'shop.lb.example.com', '+short']
+  const ask = ['dig', AT, '-p', String(PORT), 'shop.lb.example.com', '+short']
   const isThere = async () => (await run(ask)).trim() === '192.0.2.10' || undefined
   await until(isThere, () => `there is no answer; ${program.lastWords()}`, 30_000)
 })
@@ -141,29 +197,90 @@ test('metallb fleet dns prints the lines for the parent zone', () => {
   assert.ok(said.includes('forward . 127.0.0.1 198.51.100.53 {'), said)
 })
 
-test('the API key survives an upgrade, and is in no log; the GlobalService of the balancer survives it, too', async () => {
-  const made = await configuration()
+/** The addresses to which each PowerDNS and HAProxy lead a client of `web`, or why they do not. */
+async function visit(): Promise<string> {
+  const byName = DNS_PODS.map(async ({ address }) => {
+    const resolver = new Resolver({ timeout: 5000, tries: 1 })
+    resolver.setServers([`${address}:${PORT}`])
+    return await resolver.resolve4('web.lb.example.com')
+  })
+  const sent = get({ host: BALANCER_IP, port: BALANCER_PORT, agent: false, signal: AbortSignal.timeout(5000) })
+  const byBalancer = once(sent, 'response').then(([response]) => text(response))
+  return (await Promise.all([...byName, byBalancer].map((way) => way.catch(String)))).join(' ')
+}
+
+const allAt = (ip: string) => [ip, ip, ip].join(' ')
+
+async function moveTo(ip: string): Promise<void> {
+  await server.client.patchStatus(service('web'), { loadBalancer: { ingress: [{ ip }] } })
+  const isThere = async () => (await visit()) === allAt(ip) || undefined
+  await until(isThere, () => `not all ways lead to ${ip}; ${program.lastWords()}`, 30_000)
+}
+
+test('no question and no request is lost while the fleet controller is replaced, or stopped and started again', async (context) => {
+  for (const ip of [WEB, MOVED]) {
+    const web = createServer((_, response) => response.end(ip)).listen(WEB_PORT, ip)
+    context.after(() => web.close())
+  }
+  await apply(server.client, [
+    service('web'),
+    endpointSlice('web', ['node']),
+    globalService('web', 'web.lb.example.com'),
+  ])
+  await moveTo(WEB)
+  const [seen, done] = [[] as string[], new AbortController()]
+  const visiting = (async () => {
+    for (; !done.signal.aborted; await sleep(systemClock, 10)) seen.push(await visit())
+  })()
+  try {
+    const old = program
+    program = await startFleetController('fleet-2')
+    await program.said(({ code }) => code === 'hostnameTaken') // it has decided
+    await old.stop()
+    await program.said('leading')
+    await program.stop()
+    program = await startFleetController('fleet-3')
+    await program.said('leading')
+    await sleep(systemClock, 300)
+  } finally {
+    done.abort()
+    await visiting
+  }
+  assert.deepEqual(new Set(seen), new Set([allAt(WEB)]))
+  context.diagnostic(`${seen.length} visits, each by both Pods of PowerDNS and by HAProxy`)
+  await moveTo(MOVED)
+})
+
+test('an upgrade leaves PowerDNS, HAProxy, their keys and the GlobalService of the balancer alone', async () => {
+  const made = await secretFiles()
   const { metadata } = await server.client.get(BALANCER)
   // As the controllers do it, which do not run here.
   const path = { webhooks: [{ name: 'comparisonwebhook.metallb.io', clientConfig: { service: { path: '/secret' } } }] }
   const content = { body: path, type: 'application/strategic-merge-patch+json' }
   const filled = await server.client.request('PATCH', `${WEBHOOKS}?fieldManager=MetalLB`, content)
-  install('upgrade')
+  install('upgrade', '--set', 'image.tag=v9')
+  const found = await Promise.all(['dns', 'balancer', 'fleet'].map(deployment))
+  assert.deepEqual(
+    found.map((one) => fieldAt(one, 'metadata', 'generation')),
+    [1, 1, 2],
+  )
   const kept = await server.client.get(WEBHOOKS)
   assert.deepEqual(fieldAt(kept, 'webhooks'), fieldAt(filled, 'webhooks'), 'Helm leaves the secret path alone')
   assert.equal((await server.client.get(BALANCER)).metadata.uid, metadata.uid)
-  assert.equal(await configuration(), made)
-  const [, key = ''] = /^api-key=(\w{40})\n$/.exec(made) ?? []
+  assert.deepEqual(await secretFiles(), made)
+  const [, key = ''] = /^api-key=(\w{40})\n$/.exec(made['pdns.conf'] ?? '') ?? []
   assert.notEqual(key, '')
-  assert.ok(!program.lines.some((line) => JSON.stringify(line).includes(key)))
+  assert.ok(!program.lines.some((line) => JSON.stringify(line).includes(key)), 'the key is in no log')
 })
 
+const namesHaproxy = (one: Manifest | undefined) =>
+  /\nHAProxy takes no orders.*: Pod balancer-/.test(String(fieldAt(conditionOf(one), 'message')))
+
 test('a zone that resolvers do not find, and servers that do not answer, are problems of the GlobalServices', async () => {
-  await apply(server.client, [globalService('nameless')])
-  assert.match(await ready('nameless', 'balancerUnreachable'), /^HAProxy at .* takes no orders/)
+  balancer.signal('SIGKILL')
   const message = await ready('shop', 'zoneNotDelegated')
   assert.match(message, /^clients do not find lb\.example\.com: .* needs: lb\.example\.com\. 3600 IN NS /)
-  assert.match(message, /\nHAProxy at /)
-  nameServer.signal('SIGKILL')
+  await observed(server.client, { path: GLOBAL, name: 'web' }, namesHaproxy, 'web names HAProxy')
+  nameServers[1]?.signal('SIGKILL')
   assert.match(await ready('shop', 'dnsUnreachable'), /^the names of lb\.example\.com stay as they are: /)
 })

@@ -3,13 +3,15 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { after, test } from 'node:test'
-import { balancerSocketIn, startBalancer } from '../../lab/balancer.ts'
+import { READINESS_PORT, startBalancer } from '../../lab/balancer.ts'
+import { mountControlKeys, serversAt } from '../../lab/control-port.ts'
 import { settleIn } from '../../lab/sandbox.ts'
 import { until } from '../../lab/wait.ts'
 import { sleep, systemClock } from '../../src/lib/clock.ts'
 import { createLog } from '../../src/lib/log.ts'
 import { Balancer } from '../../src/programs/fleet/balancer/balancer.ts'
 import { ask, decided, dial, lose, openClusters, PATIENT_MS, PLACE, several } from './balancer-scene.ts'
+import { assertOnlyFleetIsAnswered } from './control-strangers.ts'
 
 const SHOP = 'default/shop'
 /** HAProxy finds out by itself: a check each second, two that fail, a second for an answer. */
@@ -18,12 +20,18 @@ const BY_ITSELF_MS = 5000
 await settleIn()
 process.channel?.unref() // the launcher may wait for us, not we for it
 await openClusters()
-const plan = { directory: '/run/haproxy', ports: { [PLACE]: '80:default:shop', '*:8001': '8080:default:nothing' } }
+const keys = await mountControlKeys('/run/keys')
+const plan = {
+  directory: '/run/haproxy',
+  keys,
+  podIp: '::1',
+  ports: { [PLACE]: '80:default:shop', '*:8001': '8080:default:nothing' },
+}
 let haproxy = await startBalancer(plan)
 const lines: string[] = []
 const log = createLog('info', (line) => lines.push(line))
 const open = () =>
-  new Balancer({ path: balancerSocketIn(plan.directory), clock: systemClock, log, onChange: () => changes++ })
+  new Balancer({ servers: serversAt(keys, plan.podIp), clock: systemClock, log, onChange: () => changes++ })
 let changes = 0
 let balancer = open()
 after(() => {
@@ -52,11 +60,22 @@ async function answers(cluster: string): Promise<number> {
   return tookMs
 }
 
-test('a client that comes before HAProxy knows a cluster waits, and is served', async () => {
+/** The status that a kubelet gets. */
+async function readiness(): Promise<number> {
+  return (await fetch(`http://[${plan.podIp}]:${READINESS_PORT}/readyz`)).status
+}
+
+test('HAProxy is not ready before it knows a cluster; a client that comes anyway waits, and is served', async () => {
   const answer = ask(PATIENT_MS)
   await sleep(systemClock, 500)
+  assert.equal(await readiness(), 503)
   balancer.take(SHOP, decided('a'))
   assert.equal(await answer, 'a')
+  assert.equal(await readiness(), 200)
+})
+
+test('the control port refuses everybody but the fleet controller', async () => {
+  await assertOnlyFleetIsAnswered(plan, 'show servers state\n', /srv_admin_state/)
 })
 
 test('clients reach the clusters by their weights', async () => {

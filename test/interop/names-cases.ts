@@ -3,11 +3,11 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { Resolver } from 'node:dns/promises'
-import { writeFileSync } from 'node:fs'
+import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { before, test } from 'node:test'
 import { run } from '../../lab/command.ts'
-import { keyFileIn } from '../../lab/name-server.ts'
+import { mountControlKeys, serversAt } from '../../lab/control-port.ts'
 import { Program } from '../../lab/program.ts'
 import { until } from '../../lab/wait.ts'
 import { forwardBlockOf } from '../../src/fleet/name-servers.ts'
@@ -15,8 +15,8 @@ import { contentOf, startOf } from '../../src/fleet/zone.ts'
 import { sleep, systemClock } from '../../src/lib/clock.ts'
 import { parseIp } from '../../src/lib/ip.ts'
 import type { NamesPublisher } from '../../src/programs/fleet/names/names-publisher.ts'
-import { PowerDns } from '../../src/programs/fleet/names/power-dns.ts'
-import { API_PORT, decided, dig, NamesScene, RESOLVER, SETUP, ZONE } from './names-scene.ts'
+import { assertOnlyFleetIsAnswered } from './control-strangers.ts'
+import { decided, dig, NamesScene, RESOLVER, SETUP, ZONE } from './names-scene.ts'
 
 const KEY = 'default/shop'
 const NAME = `shop.${ZONE}`
@@ -32,6 +32,7 @@ const QUESTIONS = 10_000
 const PACE = 20
 
 const scene = await NamesScene.open()
+const otherKeys = await mountControlKeys(join(scene.directory, 'other-keys'))
 let publisher: NamesPublisher
 
 before(async () => {
@@ -154,14 +155,13 @@ test('a wildcard, and the name of the zone itself', async () => {
   publisher.take('default/other', null)
 })
 
-test('a change that is longer than PowerDNS takes in one request', async () => {
-  const server = new PowerDns({ port: API_PORT, keyFile: keyFileIn(join(scene.directory, 'pdns')) })
+test('a zone of more than the 2 MB that PowerDNS usually takes in one request', async () => {
   const contents = [Array.from({ length: 8 }, () => `"${'x'.repeat(250)}"`).join(' ')]
   const sets = Array.from({ length: 1200 }, (_, index) => {
     return { name: `n${index}.example.net.`, type: 'TXT', ttlSeconds: 10, contents }
   })
-  await server.create('example.net', [startOf('example.net', SETUP), ...sets])
-  assert.equal((await server.read('example.net'))?.length, 1 + sets.length)
+  await scene.api.create('example.net', [startOf('example.net', SETUP), ...sets])
+  assert.equal((await scene.api.read('example.net'))?.length, 1 + sets.length)
 })
 
 test('a stranger learns neither the version nor the host name', async () => {
@@ -177,8 +177,7 @@ test('a question by UDP, whose sender may be forged, has no answer that is much 
   const ips = ['192.0.2.53', '2001:db8::53'].flatMap((text) => parseIp(text) ?? [])
   const nameServers = Array.from({ length: 12 }, (_, index) => ({ cluster: `cluster-${index}`, ips }))
   const setup = { zones: [zone], nameServers }
-  const server = new PowerDns({ port: API_PORT, keyFile: keyFileIn(join(scene.directory, 'pdns')) })
-  await server.create(zone, [
+  await scene.api.create(zone, [
     startOf(zone, setup),
     ...contentOf(zone, setup, { names: new Map(), isComplete: true }).sets,
   ])
@@ -217,7 +216,7 @@ test('a PowerDNS that has lost its zones gets them again, and a long absence is 
   const message = await problem(publisher, 'dnsUnreachable')
   assert.match(
     message,
-    /^the names of lb\.example\.com stay as they are: PowerDNS does not answer at 127\.0\.0\.1:8081: /,
+    /^the names of lb\.example\.com stay as they are: Pod server-0 \(127\.0\.0\.10\): PowerDNS does not answer: /,
   )
   await scene.startServer({ isEmpty: true })
   await answers(scene.at, 'A', `${NAME}. 10 IN A 192.0.2.110`)
@@ -225,21 +224,43 @@ test('a PowerDNS that has lost its zones gets them again, and a long absence is 
 })
 
 test('what somebody else writes into the zone is corrected', async () => {
-  const change = { name: `${NAME}.`, type: 'A', changetype: 'REPLACE', ttl: 5, records: [{ content: '192.0.2.99' }] }
-  await scene.change([change])
+  await scene.api.change(ZONE, [{ name: `${NAME}.`, type: 'A', ttlSeconds: 5, contents: ['192.0.2.99'] }])
   await answers(scene.at, 'A', `${NAME}. 10 IN A 192.0.2.110`)
   publisher.close()
 })
 
-test('a wrong API key: the message names the file, and not the key', async () => {
-  const keyFile = join(scene.directory, 'wrong.conf')
-  writeFileSync(keyFile, 'api-key=guessed\n')
-  const stranger = scene.publish({ pace: PACE, keyFile })
-  stranger.take(KEY, decided(SHOP))
-  const message = await problem(stranger, 'dnsUnreachable')
-  assert.ok(message.includes(`PowerDNS refuses the API key in ${keyFile}`) && !message.includes('guessed'), message)
-  stranger.close()
+test('a fleet controller that has just started changes nothing, not even a wildcard', async () => {
+  const wildcard = { name: `*.${ZONE}.`, type: 'LUA', ttlSeconds: 10, contents: [`A "'192.0.2.10'"`] }
+  await scene.api.change(ZONE, [wildcard])
+  const serial = await scene.api.serialOf(ZONE)
+  const starting = scene.publish({ pace: PACE })
+  await sleep(systemClock, 300)
+  starting.close()
+  assert.equal(await scene.api.serialOf(ZONE), serial)
 })
+
+test('the control port refuses everybody but the fleet controller, even with the API key', async () => {
+  const [, key = ''] = readFileSync(join(scene.keys, 'pdns.conf'), 'utf8').trim().split('=')
+  const request = `GET /api/v1/servers/localhost/zones HTTP/1.1\r\nHost: dns\r\nX-API-Key: ${key}\r\n\r\n`
+  await assertOnlyFleetIsAnswered(scene, request, /^HTTP\/1\.1 200/)
+})
+
+const OTHER_KEYS = /the Pod has other keys than the fleet controller/
+for (const [name, file, says] of [
+  ['another server has the address of the Pod', 'server.crt', OTHER_KEYS],
+  ['the Pod does not know our certificate', 'fleet.pem', OTHER_KEYS],
+  ['the API key is wrong', 'pdns.conf', /PowerDNS refuses the API key; if the Secret has changed, restart the Pod$/],
+] as const) {
+  test(`the message says so if ${name}`, async (context) => {
+    const keys = join(scene.directory, `wrong-${file}`)
+    cpSync(scene.keys, keys, { recursive: true })
+    cpSync(join(otherKeys, file), join(keys, file))
+    const stranger = scene.publish({ pace: PACE, servers: serversAt(keys, scene.podIp) })
+    context.after(() => stranger.close())
+    stranger.take(KEY, decided(SHOP))
+    assert.match(await problem(stranger, 'dnsUnreachable'), says)
+  })
+}
 
 test('a zone that is not delegated: the message has the lines for the parent zone', async () => {
   await scene.startResolver([])

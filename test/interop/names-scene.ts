@@ -6,7 +6,8 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { run } from '../../lab/command.ts'
-import { keyFileIn, startNameServer } from '../../lab/name-server.ts'
+import { mountControlKeys, serversAt, startHaproxy } from '../../lab/control-port.ts'
+import { startNameServer } from '../../lab/name-server.ts'
 import { Program } from '../../lab/program.ts'
 import { sandboxDirectory, settleIn } from '../../lab/sandbox.ts'
 import { type DnsSetup, delegationOf } from '../../src/fleet/name-servers.ts'
@@ -16,11 +17,13 @@ import { type Clock, systemClock } from '../../src/lib/clock.ts'
 import { type Ip, parseIp } from '../../src/lib/ip.ts'
 import { createLog } from '../../src/lib/log.ts'
 import { NamesPublisher } from '../../src/programs/fleet/names/names-publisher.ts'
+import { PowerDns } from '../../src/programs/fleet/names/power-dns.ts'
+import { ControlPort } from '../../src/programs/fleet/servers/control-port.ts'
 
 export const ZONE = 'lb.example.com'
 export const RESOLVER = '127.0.0.53'
 const OURS = '127.0.0.10'
-export const API_PORT = 8081
+const API_PORT = 8081
 
 /** Each cluster has an IPv4 and an IPv6 address. */
 export const ADDRESSES: Readonly<Record<string, readonly [string, string]>> = {
@@ -84,6 +87,10 @@ export async function dig({ at, name, type = 'A' }: Question): Promise<readonly 
 
 export class NamesScene {
   readonly directory = join(sandboxDirectory() ?? '', 'names')
+  readonly keys = join(this.directory, 'keys')
+  readonly podIp = OURS
+  /** Another client of the API. */
+  readonly api = new PowerDns(new ControlPort(OURS, this.keys))
   /** Clusters that cannot be read. */
   readonly unread = new Set<string>()
   readonly #changes: string[] = []
@@ -94,6 +101,8 @@ export class NamesScene {
     await settleIn()
     const scene = new NamesScene()
     mkdirSync(scene.directory)
+    await mountControlKeys(scene.keys)
+    startHaproxy(scene, `127.0.0.1:${API_PORT}`)
     await scene.startServer()
     return scene
   }
@@ -111,20 +120,12 @@ export class NamesScene {
   async startServer({ isEmpty = false } = {}): Promise<void> {
     const directory = join(this.directory, 'pdns')
     if (isEmpty) rmSync(directory, { recursive: true })
-    this.#server = await startNameServer({ directory, address: OURS, port: 53, apiPort: API_PORT })
+    this.#server = await startNameServer({ directory, keys: this.keys, address: OURS, port: 53, apiPort: API_PORT })
   }
 
   async stopServer(): Promise<void> {
     this.#server?.signal('SIGKILL')
     await this.#server?.ended()
-  }
-
-  /** Changes the zone as another client of the API does it. */
-  async change(rrsets: readonly object[]): Promise<void> {
-    const url = `http://127.0.0.1:${API_PORT}/api/v1/servers/localhost/zones/${ZONE}.`
-    const headers = { 'X-API-Key': 'of-the-lab' }
-    const { status } = await fetch(url, { method: 'PATCH', headers, body: JSON.stringify({ rrsets }) })
-    if (status !== 204) throw new Error(`PowerDNS answers with ${status}`)
   }
 
   /** A resolver for which example.com has these lines more. It caches nothing, so that each question reaches our server. */
@@ -169,7 +170,7 @@ auth-zone:
   }
 
   /** Our program's part that fills the server. `pace` makes its clock run faster. */
-  publish({ pace = 1, keyFile = keyFileIn(join(this.directory, 'pdns')) } = {}): NamesPublisher {
+  publish({ pace = 1, servers = serversAt(this.keys, OURS) } = {}): NamesPublisher {
     const clock: Clock = {
       ...systemClock,
       monotonicMs: () => systemClock.monotonicMs() * pace,
@@ -177,7 +178,7 @@ auth-zone:
     }
     return new NamesPublisher({
       setup: SETUP,
-      server: { port: API_PORT, keyFile },
+      servers,
       resolver: `${RESOLVER}:53`,
       clock,
       hasExternalDns: false,

@@ -249,7 +249,8 @@ fleet:
   clusterNetworks: {}
   # Where the nodes of other clusters are, to which health checks may go, too, such as {b: 10.2.0.0/16}.
   clusterNodeNetworks: {}
-  # A DNS server beside each replica, which answers for the names of GlobalServices (docs/guides/one-name.md).
+  # A DNS server, which answers for the names of GlobalServices (docs/guides/one-name.md). Its Pods and those of the balancer
+  # have the replicas, labels, placement and securityContext of the fleet controller.
   dns:
     enabled: false
     # Zones that it answers, such as [lb.example.com].
@@ -257,14 +258,12 @@ fleet:
     # Address of the DNS server of each cluster, such as {a: 192.0.2.53, b: 198.51.100.53}. With IPv6: "192.0.2.53,2001:db8::53".
     # That of this cluster is enough: `kubectl metallb fleet join` tells the others.
     nameServers: {}
-    # Secret with the key of its API: a file pdns.conf with the line api-key=KEY. Without it, the chart makes one and keeps it.
-    secretName: ""
     image:
       repository: docker.io/powerdns/pdns-auth-51
       tag: 5.1.8
       digest: ""
       pullPolicy: ""
-    # Without them: requests of 20m CPU and 96Mi of memory.
+    # Of each of its two containers. Without them: requests of 25m CPU and 128Mi of memory for both together.
     resources: {}
   # Hands the names of GlobalServices to ExternalDNS (docs/guides/one-name.md).
   externalDNS:
@@ -297,8 +296,7 @@ fleet:
   readinessProbe:
     {enabled: true, initialDelaySeconds: 1, periodSeconds: 5, timeoutSeconds: 1, successThreshold: 1, failureThreshold: 3}
   extraContainers: []
-  # An HAProxy in each Pod of the fleet controller, which sends clients to the clusters that serve
-  # (docs/guides/one-name.md).
+  # An HAProxy, which sends clients to the clusters that serve (docs/guides/one-name.md).
   balancer:
     enabled: false
     # What clients connect to. All clusters announce it. Required.
@@ -306,6 +304,7 @@ fleet:
     # By port, the GlobalService to which it leads, as in `80: default/shop`, or `80: default/shop:8080` if its Service has
     # another port in the clusters.
     ports: {}
+    # With this image, an HAProxy also guards the control port of each DNS server.
     image:
       repository: docker.io/library/haproxy
       tag: "3.4"

@@ -157,10 +157,10 @@ rules:
     resources: [configurationstates/status]
     resourceNames: [fleet]
     verbs: [patch]
-  # The own Pod owns the ConfigurationState.
+  # The own Pod owns the ConfigurationState. Those of PowerDNS and HAProxy are told where to send clients.
   - apiGroups: [""]
     resources: [pods]
-    verbs: [get]
+    verbs: [get, list, watch]
 ---
 # Source: metallb/templates/fleet-rights.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -283,7 +283,7 @@ spec:
                   matchLabels:
                     app: metallb
                     component: fleet
-      # Only the container `fleet` gets the token: strangers talk to the others.
+      # Only the container `fleet` gets the token, and none of `extraContainers`.
       automountServiceAccountToken: false
       volumes:
         - name: token

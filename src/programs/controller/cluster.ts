@@ -3,17 +3,13 @@
  * The controller in a cluster: the API server is source and sink, and the replica that holds the Lease decides. The
  * other replicas keep all objects in memory.
  */
-import { randomBytes } from 'node:crypto'
-import { hasCode, type KubeApi, KubeFault } from '../../kube/api.ts'
-import { pauseMs } from '../../kube/backoff.ts'
-import { CONFIGURATION_STATES, DEPLOYMENTS, NAMESPACES, pathOf, SECRETS, SERVICES } from '../../kube/resource.ts'
-import type { Owner } from '../../kube/sink.ts'
+import type { KubeApi } from '../../kube/api.ts'
+import { CONFIGURATION_STATES, NAMESPACES, SECRETS, SERVICES } from '../../kube/resource.ts'
 import type { WatchedResource } from '../../kube/source.ts'
-import { systemClock as clock, sleep, within } from '../../lib/clock.ts'
+import { systemClock as clock, within } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import type { KubeObject } from '../../lib/object.ts'
 import { supervise } from '../../lib/supervise.ts'
-import { listAt, textAt } from '../../lib/unchecked.ts'
 import type { Startable } from '../daemon/daemon.ts'
 import { configurationIn, type OpenApi, openApi } from '../daemon/open-api.ts'
 import { podOf } from '../daemon/own-pod.ts'
@@ -25,6 +21,7 @@ import type { Controller, ControllerOptions, ControllerView, StatusReaders } fro
 import { diagnose } from './diagnose.ts'
 import type { DoctorDocument } from './doctor/doctor.ts'
 import { Keeper } from './keeper.ts'
+import { keepSecrets } from './lasting-secrets.ts'
 import { warnOfOldKinds } from './old-kinds.ts'
 import { findWriter } from './other-writer.ts'
 import { PasswordCopier } from './password-copier.ts'
@@ -34,8 +31,6 @@ import { retireFrr } from './retire-frr.ts'
 import { SpeakerSurvey } from './speaker-survey.ts'
 
 const LEASE = 'metallb-controller'
-/** Length of the key of the member list. */
-const KEY_BYTES = 16
 /** At shutdown, time limit for decisions that are not written yet. The next leader makes the remaining ones again. */
 const MOMENT_MS = 300
 
@@ -72,7 +67,7 @@ export async function openCluster(flags: ControllerFlags, log: Log): Promise<Con
 
   const join = (controller: Controller): Startable => {
     const start = async () => {
-      supervise('keeping the Secret of the member list', keepSecret(flags, place, signal))
+      keepSecrets(flags, place, signal)
       if (flags['webhook-mode'] !== 'onlywebhook') {
         await replica.stand(dutiesOf(controller, { ...place, replica, passwords, retiring: flags['retire-frr'] }))
       }
@@ -106,69 +101,6 @@ export async function openCluster(flags: ControllerFlags, log: Log): Promise<Con
   }
   const leader = () => replica.leader
   return { api, namespace, source: passwords, sink, keeper, ...readers, leader, cluster, doctor, join }
-}
-
-type SecretPlace = OpenApi & Readonly<{ log: Log }>
-
-/**
- * Creates the Secret with the key of the member list, which the Pods of the speakers wait for, and retries until it
- * exists. If a right is missing that may never happen, so nothing else here waits for it.
- */
-async function keepSecret(flags: ControllerFlags, place: SecretPlace, signal: AbortSignal): Promise<void> {
-  if (flags['ml-secret-name'] === '') return
-  for (let failures = 1; !signal.aborted; failures++) {
-    try {
-      return await ensureSecret(flags, place)
-    } catch (thrown) {
-      if (!(thrown instanceof KubeFault)) throw thrown
-      place.log.warn('the Secret of the member list could not be made, will be retried', {
-        object: `Secret/${place.namespace}/${flags['ml-secret-name']}`,
-        error: thrown.message,
-      })
-      await sleep(clock, pauseMs(failures + 1, thrown.kind.retryAfterMs, Math.random()), signal)
-    }
-  }
-}
-
-/**
- * The first controller creates the Secret, and its key never changes. If the Deployment that should own it cannot be
- * read, it gets no owner, because speakers wait for it. Throws KubeFault.
- */
-async function ensureSecret(
-  { 'ml-secret-name': name, deployment }: ControllerFlags,
-  { api, namespace, log }: SecretPlace,
-): Promise<void> {
-  const path = pathOf(SECRETS, { namespace })
-  const found = await api.request({ method: 'GET', path, query: { fieldSelector: `metadata.name=${name}` } })
-  if (listAt(found, 'items').length > 0) return
-  const owner = deployment === '' ? null : await ownerOf(api, namespace, deployment)
-  const isOwned = owner !== null && !(owner instanceof KubeFault)
-  const metadata = { name, namespace, ...(isOwned ? { ownerReferences: [owner] } : {}) }
-  // Standard base64 without padding, as MetalLB writes it; speakers use the text without decoding it.
-  const secretkey = randomBytes(KEY_BYTES).toString('base64').replaceAll('=', '')
-  const body = { apiVersion: 'v1', kind: 'Secret', metadata, type: 'Opaque', stringData: { secretkey } }
-  try {
-    await api.request({ method: 'POST', path, body })
-    const object = `Secret/${namespace}/${name}`
-    log.info('created the Secret of the member list', { object })
-    if (owner instanceof KubeFault) {
-      const why = `the Deployment ${deployment} of --deployment cannot be read, so the Secret will not be deleted with it`
-      log.warn(why, { object, error: owner.message })
-    }
-  } catch (thrown) {
-    if (!hasCode(thrown, 'alreadyExists')) throw thrown
-  }
-}
-
-/** Returns the fault if a retry is useless: the Deployment does not exist or may not be read. */
-async function ownerOf(api: KubeApi, namespace: string, name: string): Promise<Owner | KubeFault> {
-  try {
-    const deployment = await api.request({ method: 'GET', path: pathOf(DEPLOYMENTS, { namespace, name }) })
-    return { apiVersion: 'apps/v1', kind: 'Deployment', name, uid: textAt(deployment, 'metadata', 'uid') }
-  } catch (thrown) {
-    if (hasCode(thrown, 'notFound', 'forbidden')) return thrown
-    throw thrown
-  }
 }
 
 type Led = OpenApi &

@@ -79,6 +79,11 @@ export class Replica {
     return !this.#isLeaving && this.#lease.mayWrite()
   }
 
+  /** Whether another replica is known to lead now. While the API server is away, none is. */
+  follows(): boolean {
+    return this.#lease.isHeldByAnother()
+  }
+
   /**
    * Takes part in the election. Resolves when the leader is known, however long the API server is unavailable. Start the
    * source after that: its lists then include the previous leader's writes, and nothing is read twice.

@@ -79,7 +79,11 @@ export const CONTROLLER_FLAGS = {
     initial: '',
     env: 'METALLB_ML_SECRET_NAME',
   }),
-  deployment: text({ help: 'Deployment that owns that Secret', initial: '', env: 'METALLB_DEPLOYMENT' }),
+  'control-secret-name': text({
+    help: 'Secret with the keys of the control ports of PowerDNS and HAProxy, made when it is absent',
+    initial: '',
+  }),
+  deployment: text({ help: 'Deployment that owns these Secrets', initial: '', env: 'METALLB_DEPLOYMENT' }),
   'retire-frr': text({
     help: 'DaemonSet with the FRR of MetalLB 0.16, to take off the nodes; the chart sets it during a takeover',
     initial: '',
@@ -200,25 +204,21 @@ export const FLEET_FLAGS = {
     env: 'METALLB_CLUSTER_NODE_NETWORKS',
   }),
   'dns-zones': domainList({
-    help: 'zones that the PowerDNS on this machine answers, by commas, such as lb.example.com; without it there is none',
+    help: 'zones that the Pods of PowerDNS answer, by commas, such as lb.example.com; without it there is none',
     initial: [],
   }),
   'dns-name-servers': namedAddressList({
     help: 'addresses of the DNS servers of all clusters, such as a=192.0.2.53,b=198.51.100.53',
     initial: [],
   }),
-  'dns-api-port': listeningPort({ help: 'port of the HTTP API of PowerDNS on 127.0.0.1', initial: 8081 }),
-  'dns-key-file': text({
-    help: 'configuration of PowerDNS, in which the line api-key=… stands',
-    initial: '/etc/metallb/dns/pdns.conf',
-  }),
   'dns-resolver': remotePlace({
     help: 'resolver that is asked whether the zones are delegated; port 53 unless given; without it: that of this machine',
     port: 53,
   }),
-  'balancer-socket': text({
-    help: 'runtime socket of the HAProxy that sends clients to the clusters; without it there is none',
-    initial: '',
+  balancer: toggle({ help: 'tell the Pods of HAProxy to which clusters they send clients', initial: false }),
+  'control-keys': text({
+    help: 'directory with the keys for the control ports of PowerDNS and HAProxy',
+    initial: '/etc/metallb/control',
   }),
   'external-dns': toggle({
     help: 'write a DNSEndpoint, which ExternalDNS reads, for each GlobalService with hostnames',

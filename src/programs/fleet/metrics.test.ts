@@ -45,9 +45,7 @@ for (const [leads, expected] of CASES) {
       fleet: { outcomes: new Map([['default/shop', outcome()]]) },
       states: { all: new Map() },
       pools: { problems: [] },
-      publishers: [
-        { problemOf: () => ({ code: 'dnsUnreachable', message: 'the DNS server beside this replica is down' }) },
-      ],
+      publishers: [{ problemOf: () => ({ code: 'dnsUnreachable', message: 'the DNS server is down' }) }],
     })
     const found = [...metrics.render().matchAll(/^metallb_fleet_problems{code="(\w+)"} 1$/gm)].map(([, code]) => code)
     assert.deepEqual(found, expected)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The metrics metallb_fleet_*. Only the replica that leads has them, so that sums are correct. But each replica has the problems
- * of names and balancers: no other one sees what is wrong with the DNS server and the HAProxy beside it.
+ * of names and balancers, because all replicas fill PowerDNS and HAProxy while none leads.
  */
 import type { FleetOutcome } from '../../fleet/outcome.ts'
 import type { Sample } from '../../lib/metric.ts'

@@ -3,8 +3,8 @@ import type { FleetOutcome } from '../../fleet/outcome.ts'
 import type { ServiceProblem } from '../../fleet/service-problems.ts'
 
 /**
- * Tells something outside of Kubernetes where to send clients: a DNS server, or a balancer. Every replica does this for the one
- * beside it, whether it holds the Lease or not.
+ * Tells something outside of Kubernetes where to send clients: a DNS server, or a balancer. Every replica hands its decisions
+ * to its publishers, whether it holds the Lease or not.
  */
 export type Publisher = Readonly<{
   /** Takes what was decided about the GlobalService `namespace/name`; null: there is no valid one any more. Returns at once. */

@@ -14,8 +14,9 @@ import { NamesPublisher } from './names/names-publisher.ts'
 import type { OtherClusters } from './others/other-clusters.ts'
 import type { OwnCluster } from './own-cluster.ts'
 import type { Publisher } from './publisher.ts'
+import type { ServerPod } from './servers/server-pods.ts'
 
-type PublishersOptions = Readonly<{
+export type PublishersOptions = Readonly<{
   /** Name of our own cluster. */
   self: string
   api: KubeApi
@@ -23,6 +24,8 @@ type PublishersOptions = Readonly<{
   others: Pick<OtherClusters, 'get' | 'nameServers'>
   /** Whether this replica holds the Lease. */
   leads(): boolean
+  /** The Pods of PowerDNS or HAProxy; null: another replica fills them, or they are not known yet. */
+  podsOf(server: 'dns' | 'balancer'): readonly ServerPod[] | null
   clock: Clock
   log: Log
   /** What `problemOf` says of this GlobalService, `namespace/name`, has changed; null: of any. */
@@ -40,9 +43,9 @@ function openExternalDns(flags: FleetFlags, options: PublishersOptions): readonl
   return [new DnsEndpoints({ ...options, annotationPrefix, hasWitness: flags.witness !== null })]
 }
 
-function openBalancer(flags: FleetFlags, { clock, log, onChange }: PublishersOptions): readonly Publisher[] {
-  const path = flags['balancer-socket']
-  return path === '' ? [] : [new Balancer({ path, clock, log, onChange: () => onChange(null) })]
+function openBalancer(flags: FleetFlags, { podsOf, clock, log, onChange }: PublishersOptions): readonly Publisher[] {
+  const servers = { pods: () => podsOf('balancer'), keyDirectory: flags['control-keys'] }
+  return flags.balancer ? [new Balancer({ servers, clock, log, onChange: () => onChange(null) })] : []
 }
 
 function openNames(flags: FleetFlags, common: PublishersOptions): readonly Publisher[] {
@@ -53,7 +56,7 @@ function openNames(flags: FleetFlags, common: PublishersOptions): readonly Publi
   const names = new NamesPublisher({
     ...common,
     setup,
-    server: { port: flags['dns-api-port'], keyFile: flags['dns-key-file'] },
+    servers: { pods: () => common.podsOf('dns'), keyDirectory: flags['control-keys'] },
     isRead: (cluster) => cluster === common.self || common.others.get(cluster)?.isAlive === true,
     resolver: place && `${resolver}:${place.port}`,
     hasExternalDns: flags['external-dns'],
@@ -62,7 +65,7 @@ function openNames(flags: FleetFlags, common: PublishersOptions): readonly Publi
   return [names]
 }
 
-/** Null: there is no DNS server beside this program. The name servers follow the clusters that join and leave. */
+/** Null: this cluster has no DNS server. The name servers follow the clusters that join and leave. */
 export function dnsSetupOf(flags: FleetFlags, others: Pick<OtherClusters, 'nameServers'>): DnsSetup | null {
   const zones = flags['dns-zones']
   if (zones.length === 0) return null

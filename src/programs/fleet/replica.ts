@@ -6,6 +6,7 @@ import {
   GLOBAL_SERVICES,
   IP_ADDRESS_POOLS,
   NODES,
+  PODS,
   SECRETS,
   SERVICE_CIDRS,
   SERVICES,
@@ -33,8 +34,9 @@ import { OwnCluster } from './own-cluster.ts'
 import { PoolWatch } from './pool-watch.ts'
 import { Prober } from './probing/prober.ts'
 import { Witness } from './probing/witness.ts'
-import { dnsSetupOf, openPublishers } from './publishers.ts'
+import { dnsSetupOf, openPublishers, type PublishersOptions } from './publishers.ts'
 import { Results } from './results.ts'
+import { SERVER_LABEL, ServerPods } from './servers/server-pods.ts'
 
 /** Time limit at shutdown for what is not written yet. The next leader makes the remaining decisions again. */
 const MOMENT_MS = 300
@@ -49,7 +51,11 @@ export function openReplica(flags: FleetFlags, around: Around): Startable & Read
   const replica = new Replica({ ...place, component: 'fleet', lease: LEASE, flags, wanted })
   const writer = new Writer(replica.sink, log, clock)
   const leads = () => !replica.signal.aborted && replica.mayWrite()
-  const parts = openParts(flags, { ...place, writer, leads })
+  const pods = new ServerPods()
+  let isInitial = true
+  // Without an API server nobody leads, and names and balancer still have to follow what happens.
+  const podsOf: Common['podsOf'] = (server) => (isInitial || replica.follows() ? null : pods.of(server))
+  const parts = openParts(flags, { ...place, writer, leads, podsOf })
   const { own, others, fleet, pools } = parts
   const sources = {
     ...parts,
@@ -62,7 +68,8 @@ export function openReplica(flags: FleetFlags, around: Around): Startable & Read
   }
   registerFleetMetrics(metrics, sources)
 
-  const take = (events: readonly ObjectEvent[], isInitial: boolean) => {
+  const onEvents = (events: readonly ObjectEvent[]) => {
+    pods.take(events)
     others.take(events.filter(({ object }) => object.kind === SECRETS.kind))
     for (const { type, object } of events) {
       if (object.kind !== CONFIGURATION_STATES.kind) continue
@@ -70,6 +77,7 @@ export function openReplica(flags: FleetFlags, around: Around): Startable & Read
       fleet.change(null) // it goes with the Pod that made it, and is made again
     }
     own.take(events, isInitial)
+    isInitial = false
   }
   const start = async () => {
     await replica.stand({
@@ -86,11 +94,6 @@ export function openReplica(flags: FleetFlags, around: Around): Startable & Read
       // Another replica decides now. If this one leads again, what it wanted to write would be out of date.
       onFollow: () => writer.drop(),
     })
-    let isInitial = true
-    const onEvents = (events: readonly ObjectEvent[]) => {
-      take(events, isInitial)
-      isInitial = false
-    }
     if (!replica.signal.aborted) await replica.source.start({ onEvents, onProblems: () => {} })
     fleet.start()
   }
@@ -105,7 +108,9 @@ export function openReplica(flags: FleetFlags, around: Around): Startable & Read
   return { documents: fleetDocuments({ ...sources, history }), start, stop }
 }
 
-type Common = Omit<Around, 'metrics' | 'history'> & Readonly<{ writer: Writer; leads(): boolean }>
+type Common = Omit<Around, 'metrics' | 'history'> &
+  Pick<PublishersOptions, 'podsOf'> &
+  Readonly<{ writer: Writer; leads(): boolean }>
 
 /** What looks and decides. Each part is told of changes in the others by the fleet. */
 function openParts(flags: FleetFlags, place: Common) {
@@ -139,6 +144,7 @@ function openWitness({ witness }: FleetFlags, clock: Clock, onChange: (service: 
 
 function wantedIn(namespace: string): readonly WatchedResource[] {
   return [
+    { resource: PODS, namespace, labelSelector: SERVER_LABEL },
     { resource: GLOBAL_SERVICES },
     { resource: SERVICES },
     { resource: ENDPOINT_SLICES, labelSelector: 'kubernetes.io/service-name' },

@@ -241,7 +241,6 @@ fleet.clusterNodeNetworks: {}
 fleet.dns.enabled: false
 fleet.dns.zones: []
 fleet.dns.nameServers: {}
-fleet.dns.secretName: ""
 fleet.dns.image.repository: docker.io/powerdns/pdns-auth-51
 fleet.dns.image.tag: 5.1.8
 fleet.dns.image.digest: ""

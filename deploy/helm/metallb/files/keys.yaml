@@ -202,7 +202,6 @@ fleet:
     enabled:
     zones:
     nameServers:
-    secretName:
     image:
       repository:
       tag:

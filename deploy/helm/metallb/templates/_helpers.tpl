@@ -251,9 +251,12 @@ nodeSelector:
   {{- merge (dict "kubernetes.io/os" "linux") $own.nodeSelector | toYaml | nindent 2 }}
 {{- end }}
 
-{{/* Where the Pods of a Deployment run: also on control-plane nodes, and on different nodes if there are any. */}}
+{{/*
+Where the Pods of a Deployment run: also on control-plane nodes, and on different nodes if there are any.
+A third parameter names Pods that use the values of the second.
+*/}}
 {{- define "metallb.placement" -}}
-{{- $own := get (first .).Values (last .) -}}
+{{- $own := get (first .).Values (index . 1) -}}
 tolerations:
   - {key: node-role.kubernetes.io/master, operator: Exists, effect: NoSchedule}
   - {key: node-role.kubernetes.io/control-plane, operator: Exists, effect: NoSchedule}

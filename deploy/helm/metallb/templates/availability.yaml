@@ -1,6 +1,6 @@
 {{- include "metallb.defaults" . }}
 {{- if .Values.podDisruptionBudget.enabled }}
-{{- range include "metallb.components" . | fromYamlArray }}
+{{- range print (include "metallb.components" .) (include "metallb.servers" .) | fromYamlArray }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

@@ -41,6 +41,9 @@ spec:
             {{- with include "metallb.retiredFrr" . }}
             - --retire-frr={{ . }}
             {{- end }}
+            {{- if include "metallb.servers" . }}
+            - --control-secret-name={{ include "metallb.controlSecret" . }}
+            {{- end }}
             {{- if ne .Values.controller.webhookMode "enabled" }}
             - --webhook-mode={{ .Values.controller.webhookMode }}
             {{- end }}
@@ -52,6 +55,8 @@ spec:
             {{- if .Values.speaker.memberlist.enabled }}
             - name: METALLB_ML_SECRET_NAME
               value: {{ include "metallb.ringSecret" . }}
+            {{- end }}
+            {{- if or .Values.speaker.memberlist.enabled (include "metallb.servers" .) }}
             - name: METALLB_DEPLOYMENT
               value: {{ $name }}
             {{- end }}

@@ -1,37 +1,4 @@
 {{- include "metallb.defaults" . }}
-{{/* What the Pod of the fleet controller has for the balancer. */}}
-{{- define "metallb.balancerContainer" -}}
-{{- $balancer := .Values.fleet.balancer -}}
-- name: balancer
-  image: {{ $balancer.image.repository }}:{{ $balancer.image.tag }}{{ with $balancer.image.digest }}@{{ . }}{{ end }}
-  imagePullPolicy: {{ $balancer.image.pullPolicy | default .Values.image.pullPolicy }}
-  command: [haproxy, -db, -f, /etc/haproxy/haproxy.cfg]
-  ports:
-    {{- range $port, $_ := $balancer.ports }}
-    - {name: balancer-{{ $port }}, containerPort: {{ include "metallb.balancerListens" (list $ $port) }}}
-    {{- end }}
-  resources:
-    {{- $balancer.resources | default (dict "requests" (dict "cpu" "20m" "memory" "64Mi")) | toYaml | nindent 4 }}
-  securityContext:
-    runAsUser: 65533 # another user than the program beside it, whose local socket admits its own user
-    allowPrivilegeEscalation: false
-    readOnlyRootFilesystem: true
-    capabilities: {drop: [ALL]}
-  # Clients arrive as long as the Pod exists, because the Service has all Pods. So HAProxy serves them almost to the end.
-  lifecycle:
-    preStop: {exec: {command: [sleep, "{{ max 0 (sub .Values.fleet.terminationGracePeriodSeconds 2) }}"]}}
-  volumeMounts:
-    - {name: balancer, mountPath: /etc/haproxy, readOnly: true}
-    - {name: balancer-socket, mountPath: /run/haproxy}
-{{- end }}
-
-{{- define "metallb.balancerVolumes" -}}
-- name: balancer
-  configMap: {name: {{ include "metallb.object" (list . "balancer") }}}
-- name: balancer-socket
-  emptyDir: {}
-{{- end }}
-
 {{/* Where HAProxy listens in its Pod: it may not open ports below 1024, and others are taken there. */}}
 {{- define "metallb.balancerListens" -}}
 {{- $ports := keys (first .).Values.fleet.balancer.ports | sortAlpha }}
@@ -41,8 +8,10 @@
 {{/*
 Our program reads from the name of a backend where its clients go, and fills its places. Until then, HAProxy sends clients to
 `waiting`, which refuses them: so it tries again every second. Our program takes `waiting` out once there is a cluster.
+A new Pod is ready when that has happened to any port: a port whose GlobalService is missing does not stop the others.
 */}}
 {{- define "metallb.balancerConfiguration" -}}
+{{ .Files.Get "files/control.cfg" | trim }}
 {{ .Files.Get "files/haproxy.cfg" | trim }}
 {{- range $port, $service := .Values.fleet.balancer.ports }}
 {{- $place := include "metallb.balancerListens" (list $ $port) }}
@@ -52,22 +21,37 @@ listen {{ $port }}:{{ $service | replace "/" ":" }}
   server-template backup 100 0.0.0.0:80 backup disabled
   server waiting 127.0.0.1:1 backup no-check
 {{- end }}
+frontend readiness
+  mode http
+  bind "${POD_IP}:17474"
+  timeout client 5s
+  monitor-uri /readyz
+  monitor fail if{{ range $port, $service := .Values.fleet.balancer.ports }} { srv_is_up({{ $port }}:{{ $service | replace "/" ":" }}/waiting) }{{ end }}
 {{- end }}
 {{- if and .Values.fleet.enabled .Values.fleet.balancer.enabled }}
 {{- $balancer := .Values.fleet.balancer }}
 {{- if not (and $balancer.address $balancer.ports) }}
 {{- fail "fleet.balancer needs an address, and ports: what do clients connect to, and where does that lead? Such as --set fleet.balancer.address=192.0.2.80,fleet.balancer.ports.80=default/shop" }}
 {{- end }}
-apiVersion: v1
-kind: ConfigMap
-metadata:
-  name: {{ include "metallb.object" (list . "balancer") }}
-  namespace: {{ .Release.Namespace }}
-  labels:
-    {{- include "metallb.labels" . | nindent 4 }}
-data:
-  haproxy.cfg: |
-    {{- include "metallb.balancerConfiguration" . | nindent 4 }}
+{{ include "metallb.server" (list . "balancer" (include "metallb.balancerConfiguration" .)) }}
+        - name: socket
+          emptyDir: {}
+      containers:
+        - name: balancer
+          {{- include "metallb.haproxyContainer" (list . "/run/haproxy/runtime.sock") | nindent 10 }}
+            - {name: socket, mountPath: /run/haproxy}
+          ports:
+            - {name: control, containerPort: 17473}
+            - {name: readiness, containerPort: 17474}
+            {{- range $port, $_ := $balancer.ports }}
+            - {name: balancer-{{ $port }}, containerPort: {{ include "metallb.balancerListens" (list $ $port) }}}
+            {{- end }}
+          readinessProbe:
+            periodSeconds: 2
+            timeoutSeconds: 2
+            httpGet: {path: /readyz, port: readiness}
+          resources:
+            {{- $balancer.resources | default (dict "requests" (dict "cpu" "20m" "memory" "64Mi")) | toYaml | nindent 12 }}
 ---
 apiVersion: v1
 kind: Service
@@ -85,10 +69,8 @@ spec:
   loadBalancerClass: {{ first $classes }}
   {{- end }}
   selector:
-    {{- include "metallb.selector" (list . "fleet") | nindent 4 }}
-  # HAProxy goes on when the program beside it does not. So only nodes where it runs may announce the address: a Pod of a lost
-  # node would stay an endpoint.
-  publishNotReadyAddresses: true
+    {{- include "metallb.selector" (list . "balancer") | nindent 4 }}
+  # Only nodes with a ready Pod announce the address.
   externalTrafficPolicy: Local
   ipFamilies: [{{ contains ":" $balancer.address | ternary "IPv6" "IPv4" }}]
   ports:

@@ -81,10 +81,10 @@ rules:
     resources: [configurationstates/status]
     resourceNames: [fleet]
     verbs: [patch]
-  # The own Pod owns the ConfigurationState.
+  # The own Pod owns the ConfigurationState. Those of PowerDNS and HAProxy are told where to send clients.
   - apiGroups: [""]
     resources: [pods]
-    verbs: [get]
+    verbs: [get, list, watch]
 ---
 # What the fleet controllers of other clusters may do here. `kubectl metallb fleet join` gives them this account.
 apiVersion: rbac.authorization.k8s.io/v1

@@ -29,16 +29,13 @@ spec:
         {{- merge (include "metallb.podLabels" $fleet | fromYaml) .Values.fleet.labels | toYaml | nindent 8 }}
       annotations:
         {{- include "metallb.podAnnotations" $fleet | nindent 8 }}
-        {{- if .Values.fleet.balancer.enabled }}
-        checksum/balancer: {{ include "metallb.balancerConfiguration" . | sha256sum }}
-        {{- end }}
     spec:
       {{- include "metallb.pod" $fleet | nindent 6 }}
       {{- include "metallb.placement" $fleet | nindent 6 }}
       {{- if .Values.fleet.dns.enabled }}
       dnsPolicy: Default # the resolver of the node tells whether our zones are found
       {{- end }}
-      # Only the container `fleet` gets the token: strangers talk to the others.
+      # Only the container `fleet` gets the token, and none of `extraContainers`.
       automountServiceAccountToken: false
       volumes:
         - name: token
@@ -47,16 +44,10 @@ spec:
               - serviceAccountToken: {path: token, expirationSeconds: 3607} # as Kubernetes does it
               - configMap: {name: kube-root-ca.crt, items: [{key: ca.crt, path: ca.crt}]}
               - downwardAPI: {items: [{path: namespace, fieldRef: {apiVersion: v1, fieldPath: metadata.namespace}}]}
-        {{- if .Values.fleet.dns.enabled }}
-        {{- include "metallb.dnsVolumes" . | nindent 8 }}
-        {{- end }}
-        {{- if .Values.fleet.balancer.enabled }}
-        {{- include "metallb.balancerVolumes" . | nindent 8 }}
+        {{- if include "metallb.servers" . }}
+        {{- include "metallb.controlVolume" (list "control" "fleet.pem" "server.crt" "pdns.conf") | nindent 8 }}
         {{- end }}
       containers:
-        {{- if .Values.fleet.balancer.enabled }}
-        {{- include "metallb.balancerContainer" . | nindent 8 }}
-        {{- end }}
         - name: fleet
           image: {{ include "metallb.image" (list . "controller") }}
           imagePullPolicy: {{ .Values.controller.image.pullPolicy | default .Values.image.pullPolicy }}
@@ -67,7 +58,7 @@ spec:
             {{- include "metallb.dnsArgs" . | nindent 12 }}
             {{- end }}
             {{- if .Values.fleet.balancer.enabled }}
-            - --balancer-socket=/run/haproxy/runtime.sock
+            - --balancer
             {{- end }}
             {{- if .Values.fleet.externalDNS.enabled }}
             - --external-dns
@@ -107,15 +98,9 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: token, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
-            {{- if .Values.fleet.dns.enabled }}
-            - {name: dns-key, mountPath: /etc/metallb/dns, readOnly: true}
+            {{- if include "metallb.servers" . }}
+            - {name: control, mountPath: /etc/metallb/control, readOnly: true}
             {{- end }}
-            {{- if .Values.fleet.balancer.enabled }}
-            - {name: balancer-socket, mountPath: /run/haproxy}
-            {{- end }}
-        {{- if .Values.fleet.dns.enabled }}
-        {{- include "metallb.dnsContainer" . | nindent 8 }}
-        {{- end }}
         {{- with .Values.fleet.extraContainers }}
         {{- toYaml . | nindent 8 }}
         {{- end }}

@@ -81,7 +81,8 @@ spec:
     # values the next upgrade keeps, and the fleet controller for the credentials of one more cluster.
     - expression: >-
         oldObject != null || (object.kind == 'Community' ? request.dryRun : object.type == 'Opaque' &&
-        object.metadata.name in ['{{ include "metallb.ringSecret" . }}', 'metallb-webhook-cert', 'metallb-bgp-passwords'] &&
+        object.metadata.name in ['{{ include "metallb.ringSecret" . }}', 'metallb-webhook-cert', 'metallb-bgp-passwords'
+        {{- if include "metallb.servers" . }}, '{{ include "metallb.controlSecret" . }}'{{ end }}] &&
         !object.metadata.?labels.orValue({}).exists(key, key in ['owner', 'fleet.metallb.io/cluster']))
       message: {{ $stolen }}
       reason: Forbidden

@@ -40,17 +40,42 @@ spec:
     - ports:
         - {port: {{ include "metallb.metricsPort" . }}}
         - {port: {{ include "metallb.healthPort" (list . "fleet") }}}
-        {{- if .Values.fleet.dns.enabled }}
-        - {port: dns, protocol: UDP}
-        - {port: dns-tcp}
-        {{- end }}
-        {{- if .Values.fleet.balancer.enabled }}
-        {{- range $port, $_ := .Values.fleet.balancer.ports }}
-        - {port: balancer-{{ $port }}}
-        {{- end }}
-        {{- end }}
   egress: # to everything: API servers and node ports of other clusters, the witness, and DNS
     - {}
+{{- end }}
+{{- range include "metallb.servers" . | fromYamlArray }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ include "metallb.object" (list $ .) }}
+  namespace: {{ $.Release.Namespace }}
+  labels:
+    {{- include "metallb.componentLabels" (list $ .) | nindent 4 }}
+spec:
+  podSelector:
+    matchLabels:
+      {{- include "metallb.selector" (list $ .) | nindent 6 }}
+  policyTypes: [Ingress, Egress]
+  ingress:
+    - from:
+        - podSelector:
+            matchLabels:
+              {{- include "metallb.selector" (list $ "fleet") | nindent 14 }}
+      ports:
+        - {port: control}
+    - ports:
+        {{- if eq . "dns" }}
+        - {port: dns, protocol: UDP}
+        - {port: dns-tcp}
+        {{- else }}
+        - {port: readiness}
+        {{- range $port, $_ := $.Values.fleet.balancer.ports }}
+        - {port: balancer-{{ $port }}}
+        {{- end }}
+  egress: # to the Services of all clusters
+    - {}
+        {{- end }}
 {{- end }}
 {{- if .Values.networkpolicies.defaultDeny }}
 ---

@@ -1,26 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * Tells the HAProxy beside us which clusters serve. It reads what HAProxy has, and sends only differences. It does so after
- * each decision, and every second, because HAProxy forgets everything when it restarts.
- */
-import { connect } from 'node:net'
+/** Tells the Pods of HAProxy which clusters serve. */
 import { isDeepStrictEqual } from 'node:util'
-import {
-  type BalancerPort,
-  balancerCommands,
-  balancerPortsIn,
-  type Destinations,
-} from '../../../fleet/balancer-port.ts'
+import { type BalancerPort, balancerCommands, type Destinations } from '../../../fleet/balancer-port.ts'
 import type { ServiceProblem } from '../../../fleet/service-problems.ts'
-import { type Clock, sleep } from '../../../lib/clock.ts'
-import { Fault, reasonOf } from '../../../lib/fault.ts'
+import type { Clock } from '../../../lib/clock.ts'
 import type { Log } from '../../../lib/log.ts'
-import { supervise } from '../../../lib/supervise.ts'
 import type { Publisher } from '../publisher.ts'
+import type { ControlPort } from '../servers/control-port.ts'
+import { Fillers, type Servers } from '../servers/fillers.ts'
+import { Haproxy } from './haproxy.ts'
 
 type BalancerOptions = Readonly<{
-  /** HAProxy's runtime socket. */
-  path: string
+  servers: Servers
   clock: Clock
   log: Log
   /** HAProxy takes orders again, or not any more. */
@@ -29,29 +20,21 @@ type BalancerOptions = Readonly<{
 
 const NOTHING: Destinations = { members: [], targets: [] }
 
-const INTERVAL_MS = 1000
-/** HAProxy may be silent for so long without a word: it restarts in less. */
-const PATIENCE_MS = 3000
-
 export class Balancer implements Publisher {
   readonly #options: BalancerOptions
   /** By the GlobalService, `namespace/name`. */
   readonly #decided = new Map<string, Destinations>()
   /** Null: HAProxy was never read. */
   #ports: readonly BalancerPort[] | null = null
-  /** Null: it does what was decided. */
-  #failingSinceMs: number | null = null
-  /** What everybody is told; '' until it has lasted. */
-  #complaint = ''
+  readonly #fillers: Fillers<Haproxy>
   /** Backends whose GlobalService is missing. */
   #idle: ReadonlySet<string> = new Set()
-  #isClosed = false
-  /** Ends the pause before HAProxy is read again. */
-  #wake = new AbortController()
 
   constructor(options: BalancerOptions) {
     this.#options = options
-    supervise('the balancer', this.#run())
+    const commandsFor = (ports: readonly BalancerPort[]) => this.#commandsFor(ports)
+    const open = (port: ControlPort) => new Haproxy({ ...options, port, commandsFor })
+    this.#fillers = new Fillers({ ...options, open, onChange: () => this.#tell() })
   }
 
   /** What HAProxy has stays if the GlobalService is gone: only its port in the configuration takes the service away. */
@@ -60,46 +43,22 @@ export class Balancer implements Publisher {
     if (isDeepStrictEqual(this.#decided.get(key) ?? null, decided)) return
     if (decided) this.#decided.set(key, decided)
     else this.#decided.delete(key)
-    this.#wake.abort()
+    for (const haproxy of this.#fillers.all) haproxy.wake()
   }
 
   problemOf(key: string): ServiceProblem | null {
     const isBalanced = this.#ports?.some(({ service }) => service === key) ?? true
-    return isBalanced && this.#complaint !== '' ? { code: 'balancerUnreachable', message: this.#complaint } : null
+    return isBalanced ? this.#problem() : null
   }
 
   close(): void {
-    this.#isClosed = true
-    this.#wake.abort()
+    this.#fillers.close()
   }
 
-  async #run(): Promise<void> {
-    while (!this.#isClosed) {
-      this.#wake = new AbortController()
-      this.#note(await this.#fill())
-      await sleep(this.#options.clock, INTERVAL_MS, this.#wake.signal)
-    }
-  }
-
-  /** Returns why HAProxy does not do what was decided; '' if it does. */
-  async #fill(): Promise<string> {
-    const { path, log } = this.#options
-    const decided = new Map(this.#decided)
-    const commandsOf = (port: BalancerPort) => balancerCommands(port, decided.get(port.service) ?? NOTHING)
-    try {
-      this.#ports = await readBalancerPorts(path)
-      this.#sayIdle(this.#ports)
-      const commands = this.#ports.flatMap(commandsOf)
-      if (commands.length === 0) return ''
-      log.debug?.('HAProxy gets orders', { details: { commands } })
-      const answers: string[] = []
-      for (const command of commands) answers.push((await askHaproxy(path, command)).trim())
-      const [refused] = (await readBalancerPorts(path)).flatMap(commandsOf)
-      return refused === undefined ? '' : `to '${refused}' it answers '${answers[commands.indexOf(refused)]}'`
-    } catch (error) {
-      if (error instanceof Fault) return error.message
-      throw error
-    }
+  #commandsFor(ports: readonly BalancerPort[]): readonly string[] {
+    this.#ports = ports
+    this.#sayIdle(ports)
+    return ports.flatMap((port) => balancerCommands(port, this.#decided.get(port.service) ?? NOTHING))
   }
 
   #sayIdle(ports: readonly BalancerPort[]): void {
@@ -113,41 +72,17 @@ export class Balancer implements Publisher {
     this.#idle = new Set(idle.map(({ name }) => name))
   }
 
-  #note(why: string): void {
-    const { path, clock, log, onChange } = this.#options
-    const nowMs = clock.monotonicMs()
-    this.#failingSinceMs = why === '' ? null : (this.#failingSinceMs ?? nowMs)
-    const isFailing = this.#failingSinceMs !== null && nowMs - this.#failingSinceMs >= PATIENCE_MS
-    const wasFailing = this.#complaint !== ''
-    this.#complaint = isFailing ? `HAProxy at ${path} takes no orders, and goes on with those it had: ${why}` : ''
-    if (isFailing === wasFailing) return
-    if (isFailing) log.warn(this.#complaint, { code: 'balancerUnreachable' })
+  #problem(): ServiceProblem | null {
+    const { complaint } = this.#fillers
+    const message = `HAProxy takes no orders, and goes on with those it had: ${complaint}`
+    return complaint === '' ? null : { code: 'balancerUnreachable', message }
+  }
+
+  #tell(): void {
+    const { log, onChange } = this.#options
+    const problem = this.#problem()
+    if (problem) log.warn(problem.message, { code: problem.code })
     else log.info('HAProxy takes orders again')
     onChange()
-  }
-}
-
-const TIMEOUT_MS = 2000
-
-/** Returns the ports that HAProxy has, and what is behind them. Throws Fault `noHaproxy`. */
-async function readBalancerPorts(path: string): Promise<readonly BalancerPort[]> {
-  const answer = await askHaproxy(path, 'show servers state')
-  const ports = balancerPortsIn(answer)
-  if (!ports) throw new Fault({ code: 'noHaproxy' }, `it answers '${answer.trim().slice(0, 100)}'`)
-  return ports
-}
-
-/** Sends a command to HAProxy's runtime socket, and returns the answer. Throws Fault `noHaproxy`. */
-async function askHaproxy(path: string, command: string): Promise<string> {
-  const { promise, resolve, reject } = Promise.withResolvers<string>()
-  let answer = ''
-  const socket = connect(path, () => socket.write(`${command}\n`))
-  socket.setTimeout(TIMEOUT_MS, () => socket.destroy(new Error(`no answer within ${TIMEOUT_MS / 1000} s`)))
-  socket.setEncoding('utf8').on('data', (text: string) => (answer += text))
-  socket.on('error', reject).on('end', () => resolve(answer))
-  try {
-    return await promise
-  } catch (error) {
-    throw new Fault({ code: 'noHaproxy' }, reasonOf(error), error)
   }
 }

@@ -1,22 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Fills the DNS server beside this program with the names of all GlobalServices. */
+/** Fills the Pods of the DNS server with the names of all GlobalServices. */
 import { Resolver } from 'node:dns/promises'
 import { isDeepStrictEqual } from 'node:util'
 import { type HostnameClaim, type Hostnames, shareHostnames } from '../../../fleet/hostnames.ts'
 import { type DnsSetup, delegationOf, hostOf } from '../../../fleet/name-servers.ts'
 import type { FleetOutcome } from '../../../fleet/outcome.ts'
 import type { ServiceCode, ServiceProblem } from '../../../fleet/service-problems.ts'
-import { contentOf, type NamedTargets, type RecordSet, recordsOf, startOf } from '../../../fleet/zone.ts'
+import {
+  contentOf,
+  type NamedTargets,
+  type RecordSet,
+  recordsOf,
+  startOf,
+  type ZoneContent,
+} from '../../../fleet/zone.ts'
 import type { Clock, Timer } from '../../../lib/clock.ts'
 import type { Log } from '../../../lib/log.ts'
 import { supervise } from '../../../lib/supervise.ts'
 import type { Publisher } from '../publisher.ts'
-import { PowerDns, type PowerDnsOptions } from './power-dns.ts'
+import type { ControlPort } from '../servers/control-port.ts'
+import { Fillers, type Servers } from '../servers/fillers.ts'
+import { PowerDns } from './power-dns.ts'
 import { ZoneWriter } from './zone-writer.ts'
 
 type NamesPublisherOptions = Readonly<{
   setup: DnsSetup
-  server: PowerDnsOptions
+  servers: Servers
   /** Who is asked for the delegation: `address:port`; null: the resolver of this machine. */
   resolver: string | null
   /** Whether all that this cluster has is known. */
@@ -34,7 +43,9 @@ type Named = HostnameClaim & NamedTargets
 
 export class NamesPublisher implements Publisher {
   readonly #options: NamesPublisherOptions
-  readonly #writer: ZoneWriter
+  readonly #writers: Fillers<ZoneWriter>
+  /** By zone. Empty until the GlobalServices are known: a server keeps what it has, and a new one refuses questions. */
+  readonly #contents = new Map<string, ZoneContent>()
   readonly #delegations: DelegationWatch
   /** GlobalServices with names, by `namespace/name`. */
   readonly #named = new Map<string, Named>()
@@ -42,22 +53,23 @@ export class NamesPublisher implements Publisher {
   readonly #records = new Map<string, ReadonlyMap<string, readonly RecordSet[]>>()
   #hostnames: Hostnames
   #isTurning = false
-  /** The GlobalServices are known. Before that, no name is removed, and no zone is made. */
+  /** The GlobalServices are known. */
   #isTold = false
   #isComplete = false
   /** Those in the zones. */
   #nameServers: DnsSetup['nameServers'] = []
 
   constructor(options: NamesPublisherOptions) {
-    const { setup, server, clock, random, resolver } = options
+    const { setup, servers, clock, resolver } = options
     this.#options = options
     this.#hostnames = this.#share()
-    this.#writer = new ZoneWriter({
-      server: new PowerDns(server),
-      startOf: (zone) => startOf(zone, setup),
+    this.#writers = new Fillers({
+      servers,
+      open: (port) => this.#openWriter(port),
       clock,
-      random,
-      onChange: (zone) => this.#tell(zone, 'dnsUnreachable', this.#writer.problemOf(zone)),
+      onChange: () => {
+        for (const zone of setup.zones) this.#tell(zone, 'dnsUnreachable', this.#writers.complaint)
+      },
     })
     this.#delegations = new DelegationWatch({
       setup,
@@ -65,8 +77,6 @@ export class NamesPublisher implements Publisher {
       clock,
       onChange: (zone) => this.#tell(zone, 'zoneNotDelegated', this.#delegations.problemOf(zone)),
     })
-    const nothing = { names: new Map<string, readonly RecordSet[]>(), isComplete: false }
-    for (const zone of setup.zones) this.#writer.set(zone, { ...contentOf(zone, setup, nothing), kept: 'all' })
   }
 
   /** Takes the first GlobalServices in one turn of the loop, or names of the others would be removed meanwhile. */
@@ -95,7 +105,7 @@ export class NamesPublisher implements Publisher {
       names.some((name) => owners.get(name) === key) ? zone : [],
     )
     for (const zone of zones) {
-      const why = this.#writer.problemOf(zone)
+      const why = this.#writers.complaint
       if (why !== '') return { code: 'dnsUnreachable', message: `the names of ${zone} stay as they are: ${why}` }
     }
     for (const zone of zones) {
@@ -106,8 +116,20 @@ export class NamesPublisher implements Publisher {
   }
 
   close(): void {
-    this.#writer.close()
+    this.#writers.close()
     this.#delegations.close()
+  }
+
+  #openWriter(port: ControlPort): ZoneWriter {
+    const { setup, clock, random } = this.#options
+    const writer = new ZoneWriter({
+      server: new PowerDns(port),
+      startOf: (zone) => startOf(zone, setup),
+      clock,
+      random,
+    })
+    for (const [zone, content] of this.#contents) writer.set(zone, content)
+    return writer
   }
 
   #schedule(): void {
@@ -128,7 +150,9 @@ export class NamesPublisher implements Publisher {
     const { owners, problems } = this.#hostnames
     for (const [zone, names] of owners) {
       const records = [...names].map(([name, key]) => [name, this.#records.get(key)?.get(name) ?? []] as const)
-      this.#writer.set(zone, contentOf(zone, setup, { names: new Map(records), isComplete: this.#isComplete }))
+      const content = contentOf(zone, setup, { names: new Map(records), isComplete: this.#isComplete })
+      this.#contents.set(zone, content)
+      for (const writer of this.#writers.all) writer.set(zone, content)
     }
     for (const key of new Set([...before.keys(), ...problems.keys()])) {
       const problem = problems.get(key)

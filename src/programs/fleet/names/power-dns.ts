@@ -1,31 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Client of the HTTP API of a PowerDNS on this machine. Each request is a connection, because PowerDNS closes it. */
-import { readFile } from 'node:fs/promises'
+/** Client of the HTTP API of one PowerDNS. Each request is a connection, because PowerDNS closes it. */
 import { request } from 'node:http'
+import type { Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
 import type { RecordSet } from '../../../fleet/zone.ts'
-import { Fault, reasonOf } from '../../../lib/fault.ts'
+import { Fault } from '../../../lib/fault.ts'
 import { fieldAt, listAt, parsedJson, textAt } from '../../../lib/unchecked.ts'
-
-export type PowerDnsOptions = Readonly<{
-  port: number
-  /** The configuration of PowerDNS, which has the line `api-key=…`. Read for each request, so that it may change. */
-  keyFile: string
-}>
+import { type ControlPort, controlFailureOf } from '../servers/control-port.ts'
 
 type Answer = Readonly<{ status: number; body: unknown }>
 type Method = 'GET' | 'POST' | 'PATCH'
 
-const TIMEOUT_MS = 3000
+/** A whole zone may be in one request. */
+const TIMEOUT_MS = 10_000
 const LONGEST_REASON = 200
-/** In one request. PowerDNS takes 2 MB (webserver-max-bodysize). */
-const MOST_SETS = 500
 
 export class PowerDns {
-  readonly #options: PowerDnsOptions
+  readonly #port: ControlPort
 
-  constructor(options: PowerDnsOptions) {
-    this.#options = options
+  constructor(port: ControlPort) {
+    this.#port = port
   }
 
   /** The serial number, which each change increases; null: the server does not have this zone. */
@@ -46,35 +40,24 @@ export class PowerDns {
     }))
   }
 
-  /** `sets` begin with those of the zone itself. */
+  /** The zone appears with all its names, so none of them is denied meanwhile. */
   async create(zone: string, sets: readonly RecordSet[]): Promise<void> {
-    const [first = [], ...others] = partsOf(sets)
-    await this.#ask('POST', '', { name: `${zone}.`, kind: 'Native', nameservers: [], rrsets: first.map(written) })
-    await this.change(zone, others.flat())
+    await this.#ask('POST', '', { name: `${zone}.`, kind: 'Native', nameservers: [], rrsets: sets.map(written) })
   }
 
-  /** All changes of a name are made at once, or none. A set without contents is removed. */
+  /** All changes are made at once, or none. A set without contents is removed. */
   async change(zone: string, sets: readonly RecordSet[]): Promise<void> {
-    for (const part of partsOf(sets)) {
-      const rrsets = part.map((set) => ({
-        ...written(set),
-        changetype: set.contents.length > 0 ? 'REPLACE' : 'DELETE',
-      }))
-      const { status } = await this.#ask('PATCH', `/${zone}.`, { rrsets })
-      if (status === 404) throw failure(`PowerDNS does not have the zone ${zone} any more`)
-    }
+    const rrsets = sets.map((set) => ({ ...written(set), changetype: set.contents.length > 0 ? 'REPLACE' : 'DELETE' }))
+    const { status } = await this.#ask('PATCH', `/${zone}.`, { rrsets })
+    if (status === 404) throw failure(`PowerDNS does not have the zone ${zone} any more`)
   }
 
   /** Throws Fault, unless the answer is a success, or says that there is no such zone. */
   async #ask(method: Method, path: string, body?: object): Promise<Answer> {
-    const { port, keyFile } = this.#options
-    const key = await keyIn(keyFile)
-    const answer = await send({ method, port, path, key, body })
-    if (answer.status === 401) {
-      throw failure(
-        `PowerDNS refuses the API key in ${keyFile}; if the Secret has changed, restart the Pods of the fleet controller`,
-      )
-    }
+    const [, key] = /^\s*api-key\s*=\s*([!-~]+)\s*$/m.exec(await this.#port.key('pdns.conf')) ?? []
+    if (key === undefined) throw failure(`pdns.conf among the keys has no line 'api-key=…', by which PowerDNS knows us`)
+    const answer = await send({ method, socket: await this.#port.open(), path, key, body })
+    if (answer.status === 401) throw failure('PowerDNS refuses the API key; if the Secret has changed, restart the Pod')
     if (answer.status >= 300 && answer.status !== 404) {
       const why = textAt(answer.body, 'error').slice(0, LONGEST_REASON)
       throw failure(`PowerDNS answers with status ${answer.status}${why && `: ${why}`}`)
@@ -87,41 +70,19 @@ function failure(message: string): Fault<{ code: 'dnsUnreachable' }> {
   return new Fault({ code: 'dnsUnreachable' }, message)
 }
 
-/** Small enough for a request each. The sets of one name stay together. */
-function partsOf(sets: readonly RecordSet[]): readonly (readonly RecordSet[])[] {
-  const parts: RecordSet[][] = []
-  for (const ofName of Map.groupBy(sets, ({ name }) => name).values()) {
-    const last = parts.at(-1)
-    if (last && last.length + ofName.length <= MOST_SETS) last.push(...ofName)
-    else parts.push(ofName)
-  }
-  return parts
-}
-
 function written({ name, type, ttlSeconds, contents }: RecordSet): object {
   return { name, type, ttl: ttlSeconds, records: contents.map((content) => ({ content, disabled: false })) }
 }
 
-async function keyIn(file: string): Promise<string> {
-  const content = await readFile(file, 'utf8').catch((thrown: unknown) => {
-    throw failure(`the file with the API key of PowerDNS cannot be read: ${reasonOf(thrown)}`)
-  })
-  const [, key = ''] = /^\s*api-key\s*=\s*(\S+)\s*$/m.exec(content) ?? []
-  if (key === '') throw failure(`${file} has no line 'api-key=…', by which PowerDNS knows us`)
-  return key
-}
+type Sent = Readonly<{ method: Method; socket: Socket; path: string; key: string; body: object | undefined }>
 
-type Sent = Readonly<{ method: Method; port: number; path: string; key: string; body: object | undefined }>
-
-async function send({ method, port, path, key, body }: Sent): Promise<Answer> {
+async function send({ method, socket, path, key, body }: Sent): Promise<Answer> {
   const { promise, resolve, reject } = Promise.withResolvers<Answer>()
   const sent = request({
-    host: '127.0.0.1',
-    port,
+    createConnection: () => socket,
     method,
     path: `/api/v1/servers/localhost/zones${path}`,
     headers: { 'X-API-Key': key, 'Content-Type': 'application/json' },
-    agent: false,
     signal: AbortSignal.timeout(TIMEOUT_MS),
   })
   sent.on('error', reject)
@@ -135,6 +96,6 @@ async function send({ method, port, path, key, body }: Sent): Promise<Answer> {
   try {
     return await promise
   } catch (thrown) {
-    throw failure(`PowerDNS does not answer at 127.0.0.1:${port}: ${reasonOf(thrown)}`)
+    throw failure(`PowerDNS does not answer: ${controlFailureOf(thrown)}`)
   }
 }

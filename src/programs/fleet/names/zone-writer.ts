@@ -7,6 +7,7 @@
 import { changed, changesOf, type RecordSet, type ZoneContent } from '../../../fleet/zone.ts'
 import type { Clock, Timer } from '../../../lib/clock.ts'
 import { WorkQueue } from '../../../lib/workqueue.ts'
+import type { Filler } from '../servers/fillers.ts'
 import type { PowerDns } from './power-dns.ts'
 
 export type ZoneWriterOptions = Readonly<{
@@ -15,17 +16,13 @@ export type ZoneWriterOptions = Readonly<{
   startOf(zone: string): RecordSet
   clock: Clock
   random(): number
-  /** `problemOf` says something else of this zone. */
-  onChange(zone: string): void
 }>
 
 type Known = Readonly<{ sets: readonly RecordSet[]; serial: number | null }>
 
 const LOOK_MS = 2000
-/** A server that is starting needs some time. Before that, a failure is no news. */
-const PATIENCE_MS = 5000
 
-export class ZoneWriter {
+export class ZoneWriter implements Filler {
   readonly #options: ZoneWriterOptions
   readonly #queue: WorkQueue
   readonly #wanted = new Map<string, ZoneContent>()
@@ -33,9 +30,8 @@ export class ZoneWriter {
   readonly #known = new Map<string, Known>()
   /** Zones that may have changed without us. */
   readonly #suspects = new Set<string>()
-  /** Since when a zone cannot be written. */
-  readonly #failing = new Map<string, number>()
-  readonly #problems = new Map<string, string>()
+  /** Why a zone cannot be written. */
+  readonly #failures = new Map<string, string>()
   #timer: Timer
 
   constructor(options: ZoneWriterOptions) {
@@ -45,7 +41,7 @@ export class ZoneWriter {
       name: 'writing the DNS zone',
       workers: 4,
       work: (zone) => this.#write(zone),
-      onFault: (zone, { message }) => this.#fail(zone, message),
+      onFault: (zone, { message }) => this.#failures.set(zone, message),
       clock,
       random,
     })
@@ -57,9 +53,8 @@ export class ZoneWriter {
     this.#queue.add(zone)
   }
 
-  /** Why the zone cannot be written; '': it can. */
-  problemOf(zone: string): string {
-    return this.#problems.get(zone) ?? ''
+  get failure(): string {
+    return this.#failures.values().next().value ?? ''
   }
 
   /** The server keeps what it has. */
@@ -83,19 +78,12 @@ export class ZoneWriter {
     const known = await this.#lookAt(zone)
     const found = known?.sets ?? (await server.read(zone))
     const changes = found ? changesOf(found, wanted) : []
-    // Without the zone, the server refuses questions, and resolvers ask another one. A zone without its names would deny them.
-    if (!found && wanted.kept === 'all') return this.#succeed(zone)
     if (!found) await server.create(zone, [startOf(zone), ...wanted.sets])
     else if (changes.length > 0) await server.change(zone, changes)
     const isAsKnown = known !== null && changes.length === 0
     const serial = isAsKnown ? known.serial : await server.serialOf(zone)
     this.#known.set(zone, { sets: changed(found ?? [], wanted), serial })
-    this.#succeed(zone)
-  }
-
-  #succeed(zone: string): void {
-    this.#failing.delete(zone)
-    this.#say(zone, '')
+    this.#failures.delete(zone)
   }
 
   /** What the server has; null: it has to be read. It is forgotten until the work succeeds. */
@@ -104,18 +92,5 @@ export class ZoneWriter {
     this.#known.delete(zone)
     if (!this.#suspects.delete(zone) || !known) return known
     return (await this.#options.server.serialOf(zone)) === known.serial ? known : null
-  }
-
-  #fail(zone: string, why: string): void {
-    const nowMs = this.#options.clock.monotonicMs()
-    const sinceMs = this.#failing.get(zone) ?? nowMs
-    this.#failing.set(zone, sinceMs)
-    if (nowMs - sinceMs >= PATIENCE_MS) this.#say(zone, why)
-  }
-
-  #say(zone: string, why: string): void {
-    if (this.problemOf(zone) === why) return
-    this.#problems.set(zone, why)
-    this.#options.onChange(zone)
   }
 }

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Connects to the control port of a Pod of PowerDNS or HAProxy, by TLS with a certificate on both sides. */
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { connect, createSecureContext, type SecureContext, type TLSSocket } from 'node:tls'
+import { CONTROL_NAME } from '../../../lib/control-keys.ts'
+import { Fault, reasonOf } from '../../../lib/fault.ts'
+
+/** As in the file control.cfg of the chart. */
+export const CONTROL_PORT = 17_473
+
+export class ControlPort {
+  readonly #host: string
+  readonly #directory: string
+  /** Making it takes longer than a request. */
+  #context: Readonly<{ files: string; made: SecureContext }> | undefined
+
+  /** `host` is the IP address of the Pod. `directory` has the keys, which are read for each connection, so they may change. */
+  constructor(host: string, directory: string) {
+    this.#host = host
+    this.#directory = directory
+  }
+
+  /** Returns a file of the Secret with the keys. Throws Fault `noControlKeys`. */
+  async key(name: string): Promise<string> {
+    return await readFile(join(this.#directory, name), 'utf8').catch((thrown: unknown) => this.#refuse(thrown))
+  }
+
+  /** What is written to the socket is only sent to a server that has shown its certificate. Throws Fault `noControlKeys`. */
+  async open(): Promise<TLSSocket> {
+    const [own, ca] = await Promise.all([this.key('fleet.pem'), this.key('server.crt')])
+    try {
+      const files = own + ca
+      if (this.#context?.files !== files)
+        this.#context = { files, made: createSecureContext({ key: own, cert: own, ca }) }
+    } catch (thrown) {
+      this.#refuse(thrown)
+    }
+    const place = { host: this.#host, port: CONTROL_PORT, servername: CONTROL_NAME }
+    return connect({ ...place, secureContext: this.#context.made, rejectUnauthorized: true }).setNoDelay()
+  }
+
+  #refuse(thrown: unknown): never {
+    throw new Fault({ code: 'noControlKeys' }, `the keys in ${this.#directory} cannot be used: ${reasonOf(thrown)}`)
+  }
+}
+
+/** Says in words why a connection to a control port has failed. */
+export function controlFailureOf(thrown: unknown): string {
+  const reason = reasonOf(thrown)
+  const isOfKeys = /certificate|alert unknown ca|alert decrypt error/.test(reason)
+  return isOfKeys ? 'the Pod has other keys than the fleet controller; if the Secret has changed, restart both' : reason
+}
