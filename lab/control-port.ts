@@ -40,7 +40,8 @@ export function startHaproxy(plan: ControlPlan, controlled: string, settings: st
   mkdirSync(directory, { recursive: true })
   const file = join(directory, 'haproxy.cfg')
   writeFileSync(file, settings.replaceAll('/etc/metallb/control', keys))
-  const variables = ['env', `POD_IP=${podIp}`, `CONTROLLED=${controlled}`]
+  const mode = controlled.startsWith('/') ? 'tcp' : 'http'
+  const variables = ['env', `CONTROL_MODE=${mode}`, `POD_IP=${podIp}`, `CONTROLLED=${controlled}`]
   const command = [...variables, 'setpriv', '--pdeathsig', 'KILL', 'haproxy', '-db', '-f', file]
   return new Program({ name: 'haproxy', command, ...(host && { host }) }, directory)
 }

@@ -87,7 +87,8 @@ test('HAProxy accepts its configuration, which is the one of the lab', async () 
   const ports = { ':::20000 v4v6': '443:default:shop.v2:8443', ':::20001 v4v6': '80:default:shop' }
   assert.equal(file, balancerConfiguration(ports))
   const input = file.replaceAll('/etc/metallb/control', await mountControlKeys(scratchDirectory('keys')))
-  const check = 'cat | POD_IP=2001:db8::1 CONTROLLED=/run/haproxy/runtime.sock haproxy -c -f /dev/stdin'
+  const check =
+    'cat | CONTROL_MODE=tcp POD_IP=2001:db8::1 CONTROLLED=/run/haproxy/runtime.sock haproxy -c -f /dev/stdin'
   execFileSync('sh', ['-c', check], { input, stdio: 'pipe' })
 })
 

@@ -87,13 +87,15 @@ lifecycle:
   preStop: {exec: {command: [sleep, "{{ max 0 (sub $.Values.fleet.terminationGracePeriodSeconds 2) }}"]}}
 {{- end }}
 
-{{/* A container of HAProxy, up to its mounts. Takes the context, and where the control port leads. */}}
+{{/* A container of HAProxy, up to its mounts. Takes the context, what the control port speaks, and where it leads. */}}
 {{- define "metallb.haproxyContainer" -}}
 {{ include "metallb.serverContainer" (list (first .) (first .).Values.fleet.balancer) }}
 command: [haproxy, -db, -f, /etc/haproxy/haproxy.cfg]
 env:
   - name: POD_IP
     valueFrom: {fieldRef: {apiVersion: v1, fieldPath: status.podIP}}
+  - name: CONTROL_MODE
+    value: {{ index . 1 }}
   - name: CONTROLLED
     value: {{ last . | quote }}
 securityContext:

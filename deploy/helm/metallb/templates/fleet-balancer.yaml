@@ -38,7 +38,7 @@ frontend readiness
           emptyDir: {}
       containers:
         - name: balancer
-          {{- include "metallb.haproxyContainer" (list . "/run/haproxy/runtime.sock") | nindent 10 }}
+          {{- include "metallb.haproxyContainer" (list . "tcp" "/run/haproxy/runtime.sock") | nindent 10 }}
             - {name: socket, mountPath: /run/haproxy}
           ports:
             - {name: control, containerPort: 17473}

@@ -63,7 +63,7 @@
             - {name: zones, mountPath: /var/lib/powerdns}
         # The API of PowerDNS has no TLS.
         - name: control
-          {{- include "metallb.haproxyContainer" (list . "127.0.0.1:8081") | nindent 10 }}
+          {{- include "metallb.haproxyContainer" (list . "http" "127.0.0.1:8081") | nindent 10 }}
           ports:
             - {name: control, containerPort: 17473}
           resources:

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Client of the HTTP API of one PowerDNS. Each request is a connection, because PowerDNS closes it. */
-import { request } from 'node:http'
-import type { Socket } from 'node:net'
+/** Client of the HTTP API of one PowerDNS. It keeps its connection: a handshake of TLS takes longer than a request. */
+import { Agent, request } from 'node:http'
+import { Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
 import type { RecordSet } from '../../../fleet/zone.ts'
-import { Fault } from '../../../lib/fault.ts'
+import { Fault, reasonOf } from '../../../lib/fault.ts'
 import { fieldAt, listAt, parsedJson, textAt } from '../../../lib/unchecked.ts'
 import { type ControlPort, controlFailureOf } from '../servers/control-port.ts'
 
@@ -13,13 +13,23 @@ type Method = 'GET' | 'POST' | 'PATCH'
 
 /** A whole zone may be in one request. */
 const TIMEOUT_MS = 10_000
+/** From this status on, the answer is not from PowerDNS (RFC 9110, section 15.6.3). */
+const FIRST_OF_CONTROL_PORT = 502
 const LONGEST_REASON = 200
 
 export class PowerDns {
   readonly #port: ControlPort
+  readonly #agent = new Agent({ keepAlive: true })
 
   constructor(port: ControlPort) {
     this.#port = port
+    this.#agent.createConnection = (_, onOpen) => {
+      port.open().then(
+        (socket) => onOpen?.(null, socket),
+        (thrown: unknown) => onOpen?.(failure(reasonOf(thrown)), new Socket()),
+      )
+      return undefined
+    }
   }
 
   /** The serial number, which each change increases; null: the server does not have this zone. */
@@ -56,8 +66,10 @@ export class PowerDns {
   async #ask(method: Method, path: string, body?: object): Promise<Answer> {
     const [, key] = /^\s*api-key\s*=\s*([!-~]+)\s*$/m.exec(await this.#port.key('pdns.conf')) ?? []
     if (key === undefined) throw failure(`pdns.conf among the keys has no line 'api-key=…', by which PowerDNS knows us`)
-    const answer = await send({ method, socket: await this.#port.open(), path, key, body })
+    const answer = await send({ method, agent: this.#agent, path, key, body })
     if (answer.status === 401) throw failure('PowerDNS refuses the API key; if the Secret has changed, restart the Pod')
+    if (answer.status >= FIRST_OF_CONTROL_PORT)
+      throw failure('PowerDNS does not answer: its control port cannot reach it')
     if (answer.status >= 300 && answer.status !== 404) {
       const why = textAt(answer.body, 'error').slice(0, LONGEST_REASON)
       throw failure(`PowerDNS answers with status ${answer.status}${why && `: ${why}`}`)
@@ -74,12 +86,12 @@ function written({ name, type, ttlSeconds, contents }: RecordSet): object {
   return { name, type, ttl: ttlSeconds, records: contents.map((content) => ({ content, disabled: false })) }
 }
 
-type Sent = Readonly<{ method: Method; socket: Socket; path: string; key: string; body: object | undefined }>
+type Sent = Readonly<{ method: Method; agent: Agent; path: string; key: string; body: object | undefined }>
 
-async function send({ method, socket, path, key, body }: Sent): Promise<Answer> {
+async function send({ method, agent, path, key, body }: Sent): Promise<Answer> {
   const { promise, resolve, reject } = Promise.withResolvers<Answer>()
   const sent = request({
-    createConnection: () => socket,
+    agent,
     method,
     path: `/api/v1/servers/localhost/zones${path}`,
     headers: { 'X-API-Key': key, 'Content-Type': 'application/json' },

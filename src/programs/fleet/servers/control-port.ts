@@ -12,8 +12,8 @@ export const CONTROL_PORT = 17_473
 export class ControlPort {
   readonly #host: string
   readonly #directory: string
-  /** Making it takes longer than a request. */
-  #context: Readonly<{ files: string; made: SecureContext }> | undefined
+  /** Making the context takes longer than a request, and so does a handshake without the last session. */
+  #context: { readonly files: string; readonly made: SecureContext; session?: Buffer } | undefined
 
   /** `host` is the IP address of the Pod. `directory` has the keys, which are read for each connection, so they may change. */
   constructor(host: string, directory: string) {
@@ -37,7 +37,14 @@ export class ControlPort {
       this.#refuse(thrown)
     }
     const place = { host: this.#host, port: CONTROL_PORT, servername: CONTROL_NAME }
-    return connect({ ...place, secureContext: this.#context.made, rejectUnauthorized: true }).setNoDelay()
+    const context = this.#context
+    const socket = connect({
+      ...place,
+      secureContext: context.made,
+      session: context.session,
+      rejectUnauthorized: true,
+    })
+    return socket.on('session', (session) => (context.session = session)).setNoDelay()
   }
 
   #refuse(thrown: unknown): never {
