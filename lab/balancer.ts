@@ -3,6 +3,7 @@
 import { readFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
+import { deadlineOf } from '../src/fleet/balancer-port.ts'
 import { CONTROL_SETTINGS, type ControlPlan, startHaproxy } from './control-port.ts'
 import type { Program } from './program.ts'
 import { until } from './wait.ts'
@@ -25,6 +26,8 @@ export function balancerConfiguration(ports: BalancerPlan['ports']): string {
   server-template active 100 0.0.0.0:80 disabled
   server-template backup 100 0.0.0.0:80 backup disabled
   server waiting 127.0.0.1:1 backup no-check
+  server own 0.0.0.0:80 weight 0 disabled
+  use-server own if { var(${deadlineOf(backend)}) -m found } { date,sub(${deadlineOf(backend)}) lt 0 }
 `,
   )
   const waiting = Object.values(ports).map((backend) => `{ srv_is_up(${backend}/waiting) }`)

@@ -59,7 +59,7 @@ export const ANNOTATIONS: Readonly<Record<AnnotationName | typeof WRITTEN, Annot
 }
 
 export const AROUND_SERVICES = `The older prefix \`metallb.universe.tf/\` works, too. If clusters share a Service, their fleet controllers add
-\`fleet.metallb.io/address\` and \`fleet.metallb.io/rank\`. Do not set these two.
+\`fleet.metallb.io/address\`, \`fleet.metallb.io/rank\` and \`fleet.metallb.io/permits\`. Do not set these.
 
 These fields of a Service also matter:
 

@@ -1307,6 +1307,12 @@ spec:
                 - failover
                 - weighted
                 type: string
+              strict:
+                description: 'At most one cluster serves, also when the line between
+                  the clusters is cut. Leases in three API servers decide which one,
+                  so a switch takes up to 20 s. Needs the policy failover, and BGP.
+                  Default: false.'
+                type: boolean
               ttl:
                 description: 'For how long resolvers keep an answer for the hostnames,
                   from 1s to 24h. Default: 10s.'
@@ -1319,6 +1325,9 @@ spec:
             - message: the policy failover needs the clusters in order of preference
               rule: '!has(self.policy) || self.policy != ''failover'' || (has(self.clusters)
                 && size(self.clusters) > 0)'
+            - message: strict only works with the policy failover
+              rule: '!has(self.strict) || !self.strict || (has(self.policy) && self.policy
+                == ''failover'')'
             - message: routers cannot share one address by weight; remove it, so that
                 each cluster has its own
               rule: '!has(self.address) || !has(self.policy) || self.policy != ''weighted'''
@@ -2881,7 +2890,8 @@ spec:
         [variables.both + [dyn(['metadata', 'webhooks', 'spec', 'status', 'data'])],
         variables.both.map(o, o.metadata) + [dyn(['annotations', 'generation', 'managedFields', 'resourceVersion'])],
         variables.both.map(o, o.metadata.?annotations.orValue({}))
-        + [dyn(['metallb.io/ip-allocated-from-pool', 'fleet.metallb.io/address', 'fleet.metallb.io/rank'])],
+        + [dyn(['metallb.io/ip-allocated-from-pool', 'fleet.metallb.io/address', 'fleet.metallb.io/rank',
+        'fleet.metallb.io/permits'])],
         variables.both.map(o, o.?spec.orValue({})) + [dyn(['conversion'])],
         variables.both.map(o, o.?spec.?conversion.orValue({})) + [dyn(['webhook'])],
         variables.conversions + [dyn(['clientConfig'])],

@@ -16,7 +16,7 @@ import type { Host } from '../host.ts'
 import type { Backend } from '../manifests.ts'
 import { Program } from '../program.ts'
 import { FrontServers } from './front-servers.ts'
-import { type ClusterPlan, NODE_PORT, type NodePlan, POD_PORT } from './plans.ts'
+import { type ClusterPlan, NODE_PORT, type NodePlan, POD_PORT, SITE_NODE_PORT } from './plans.ts'
 
 const READY_MS = 60_000
 const DEPLOY = join(import.meta.dirname, '../../deploy/manifests')
@@ -27,6 +27,8 @@ const PATIENTLY = ['nice', '-n', '10']
 const ACCOUNTS = { controller: 'controller', speaker: 'speaker', 'fleet-controller': 'fleet' } as const
 /** As which other clusters read this one. */
 const READER = 'metallb-fleet-reader'
+/** The account and the namespace of deploy/manifests/leases.yaml. */
+const LEASES = 'metallb-leases'
 /** The manifests have no webhooks here: whoever applies something need not wait for a controller. */
 const WEBHOOKS = 'ValidatingWebhookConfiguration'
 
@@ -55,6 +57,7 @@ export class FleetCluster {
     mkdirSync(directory)
     const within = [...PATIENTLY, ...inside(plan.host)]
     const users = [...Object.values(ACCOUNTS), READER].map((name) => serviceAccount(name))
+    users.push(serviceAccount(LEASES, LEASES))
     const server = await startApiServer({ directory, address: plan.address, users, audit: false, within })
     await apply(
       server.client,
@@ -96,10 +99,7 @@ export class FleetCluster {
   async joinFleet(args: readonly string[] = [], { publishes = false } = {}): Promise<string> {
     await apply(this.server.client, join(DEPLOY, 'fleet/fleet.yaml'))
     await this.kubectl(['-n', NAMESPACE, 'set', 'env', 'deployment/fleet', `METALLB_CLUSTER=${this.name}`])
-    // As Kubernetes' own controllers do it, which do not run here.
-    const token = Buffer.from(this.server.tokenFor(READER)).toString('base64')
-    const patch = JSON.stringify({ data: { token } })
-    await this.kubectl(['-n', NAMESPACE, 'patch', 'secret', READER, '-p', patch])
+    await this.fillToken(READER, NAMESPACE)
     if (publishes) this.#front = new FrontServers(this.plan, this.#hostOf(this.plan.host), this.#directory)
     this.#fleetArgs = [...args, ...(this.#front?.flags ?? [])]
     const told = [{ op: 'add', path: '/spec/template/spec/containers/0/args', value: this.#fleetArgs }]
@@ -107,6 +107,12 @@ export class FleetCluster {
     await this.#front?.install(this.server.client)
     await this.#startFleetController()
     return await this.kubectl(['metallb', 'fleet', 'secret', this.name])
+  }
+
+  /** Puts the token of an account into the Secret of the same name, as Kubernetes' own controllers do, which do not run here. */
+  async fillToken(account: string, namespace: string): Promise<void> {
+    const token = Buffer.from(this.server.tokenFor(account, namespace)).toString('base64')
+    await this.kubectl(['-n', namespace, 'patch', 'secret', account, '-p', JSON.stringify({ data: { token } })])
   }
 
   /** Its machines go on, and nobody reaches them, or they are reached again. */
@@ -161,7 +167,7 @@ export class FleetCluster {
         const frontends = [
           ...addresses.map((ip) => ({ ip, protocol: 'TCP', port: 80, backends })),
           ...balancer,
-          { ip: node.address, protocol: 'TCP', port: NODE_PORT, backends },
+          ...[NODE_PORT, SITE_NODE_PORT].map((port) => ({ ip: node.address, protocol: 'TCP', port, backends })),
         ]
         await this.#hostOf(node.name).run(['nft', '-f', '-'], forwardingRules(frontends))
       }),
@@ -189,7 +195,7 @@ export class FleetCluster {
   async #startFleetController(by: readonly string[] = []): Promise<void> {
     if (!this.#fleetArgs) return
     const silent = ['--port=0', '--health-probe-port=0'] // the controller has these ports on this machine
-    const args = [`--cluster=${this.name}`, ...silent, ...this.#fleetArgs]
+    const args = [`--cluster=${this.name}`, `--pod-ip=${this.plan.address}`, ...silent, ...this.#fleetArgs]
     this.#fleetController = this.#run('fleet-controller', this.plan.host, args, by)
     await this.#fleetController.said('leading', READY_MS)
   }

@@ -2,7 +2,7 @@
 /** What users apply to each of several clusters, so that all of them announce one address. */
 import type { Manifest } from '../cluster/api-client.ts'
 import { endpointSlice, metallb, service } from '../cluster/objects.ts'
-import { BFD, type ClusterPlan, NODE_PORT, PASSWORD, POD_PORT, ROUTERS } from './plans.ts'
+import { BFD, type ClusterPlan, NODE_PORT, PASSWORD, POD_PORT, ROUTERS, SITE_NODE_PORT } from './plans.ts'
 
 export const ADDRESS = '203.0.113.10'
 const APP = 'demo-app'
@@ -62,10 +62,11 @@ export function siteObjects(plan: ClusterPlan): Manifest[] {
   const annotations = { 'metallb.io/loadBalancerIPs': ownAddress(plan) }
   const slice = demoEndpoints(plan)
   const labels = { 'kubernetes.io/service-name': SITE }
+  const ports = [{ protocol: 'TCP', port: 80, targetPort: POD_PORT, nodePort: SITE_NODE_PORT }]
   return [
     metallb('IPAddressPool', 'own', { addresses: [OWN[plan.name]?.range ?? ''] }),
     metallb('BGPAdvertisement', 'own', { ipAddressPools: ['own'] }),
-    service(SITE, { ports: [{ protocol: 'TCP', port: 80, targetPort: POD_PORT }] }, { annotations }),
+    service(SITE, { allocateLoadBalancerNodePorts: true, ports }, { annotations }),
     { ...slice, metadata: { ...slice.metadata, name: SITE, labels } },
   ]
 }

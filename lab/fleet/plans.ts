@@ -28,6 +28,8 @@ export const CLUSTERS: readonly ClusterPlan[] = [
 /** Of the application's Service, on each node, and of its Pods. */
 export const NODE_PORT = 30_080
 export const POD_PORT = 5678
+/** Of the Service that has another address in each cluster. */
+export const SITE_NODE_PORT = 30_081
 /** In both directions: routers and speakers notice after 750 ms that nothing comes from the other any more. */
 export const BFD = { intervalMs: 250, multiplier: 3 }
 /** What the routers and all speakers know. */

@@ -3,8 +3,9 @@
  * A port of the balancer, which is HAProxy, and the clusters behind it. Its backend has places for servers: `active1` is for
  * the first member cluster, `active2` for the second, and `backup1` for the cluster that is tried first when no active one
  * answers. A place without a cluster is in maintenance. Clients of a new HAProxy wait in the place `waiting` until there is a
- * cluster.
+ * cluster. Our own cluster in a strict GlobalService has the place `own`, which HAProxy uses only until a deadline.
  */
+import { isDeepStrictEqual } from 'node:util'
 import { formatIp } from '../lib/ip.ts'
 import type { FleetOutcome } from './outcome.ts'
 import type { Target } from './targets.ts'
@@ -87,15 +88,34 @@ export function balancerCommands(
   return changes.map((change) => `set server ${name}/${change}`)
 }
 
+/**
+ * The command that tells HAProxy until when it may use the place `own`; none if the GlobalService is not strict. HAProxy 2.6 takes
+ * it only in experimental mode.
+ */
+export function deadlineCommands({ name }: BalancerPort, { targets }: Destinations): readonly string[] {
+  return targets.flatMap(({ untilSeconds }) =>
+    untilSeconds === undefined ? [] : `experimental-mode on; set var ${deadlineOf(name)} int(${untilSeconds})`,
+  )
+}
+
+/** The variable of HAProxy with the deadline of a backend, in seconds since 1970. */
+export function deadlineOf(backend: string): string {
+  return `proc.until_${backend.split(':', 1)[0]}`
+}
+
 type Wanted = Readonly<{ ip: string; weight: number }>
 
 /** By the name of the place. */
 function placesOf(members: readonly string[], targets: readonly Target[]): ReadonlyMap<string, Wanted> {
   const most = Math.max(...targets.map(({ weight }) => weight))
   const scaled = (weight: number) => (most > MOST_WEIGHT ? Math.ceil((weight * MOST_WEIGHT) / most) : weight)
-  const active = targets.filter(({ isServing }) => isServing)
-  const backups = targets.filter(({ isServing }) => !isServing)
+  const own = targets.filter(({ untilSeconds }) => untilSeconds !== undefined)
+  // Kubernetes leads from here to our own Pods, even if another cluster announces the address.
+  const usual = targets.filter(({ ips }) => !own.some((one) => isDeepStrictEqual(one.ips[0], ips[0])))
+  const active = usual.filter(({ isServing }) => isServing)
+  const backups = usual.filter(({ isServing }) => !isServing)
   const found = [
+    ...own.map((one) => ['own', one.ips[0], 0] as const),
     ...active.map((one) => [`active${members.indexOf(one.cluster) + 1}`, one.ips[0], scaled(one.weight)] as const),
     ...backups.map((one, index) => [`backup${index + 1}`, one.ips[0], 1] as const),
   ]

@@ -23,6 +23,7 @@ const SERVICE: GlobalService = {
   policy: 'failover',
   healthCheck: null,
   failbackMs: 0,
+  isStrict: false,
 }
 const MEMBER = { type: 'LoadBalancer', ips: ADDRESS ? [ADDRESS] : [], refusal: null, silence: null, probeAt: [] }
 

@@ -31,6 +31,7 @@ const SERVICE: FleetOutcome['service'] = {
   weights: new Map(),
   healthCheck: null,
   failbackMs: 0,
+  isStrict: false,
 }
 
 function lineOf({ dnsName, recordTTL, recordType, targets }: DnsRecord): string {

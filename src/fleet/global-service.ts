@@ -41,4 +41,6 @@ export type GlobalService = Readonly<{
   healthCheck: HealthCheck | null
   /** When traffic returns to a preferred cluster: after it was up for so many ms, or only when somebody moves it. */
   failbackMs: number | 'manual'
+  /** At most one cluster serves (strict.ts). Only with the policy `failover`. */
+  isStrict: boolean
 }>

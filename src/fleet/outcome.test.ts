@@ -24,6 +24,7 @@ const SERVICE = {
   policy: 'failover',
   healthCheck: null,
   failbackMs: 0,
+  isStrict: false,
 } as const
 
 /** What cluster b says. */

@@ -4,9 +4,10 @@ import type { Ip } from '../lib/ip.ts'
 import type { FleetRoute } from '../model/fleet.ts'
 import { type Choice, choicesOf, decide, type FleetDecision, type FleetMemory, lastRank } from './decide.ts'
 import type { GlobalService } from './global-service.ts'
-import { holdsAddress, type MemberProblem, type OwnMember, ownProblem, sharedProblem } from './problems.ts'
+import { holdsAddress, type MemberProblem, type OwnMember, ownProblem, sharedProblem, worstIn } from './problems.ts'
 import type { ClusterReport, FleetStatus } from './report.ts'
 import { type ServiceProblem, warningsOf } from './service-problems.ts'
+import { byLeases, type LeaseView } from './strict.ts'
 import { type Target, targetsOf } from './targets.ts'
 import { wellServing, whyServing } from './why.ts'
 
@@ -28,6 +29,8 @@ export type FleetSituation = Readonly<{
   addresses: ReadonlyMap<string, readonly Ip[]>
   isConnected: boolean
   hasWitness: boolean
+  /** Only for a strict GlobalService of our own cluster. */
+  leases?: LeaseView
   before: FleetMemory | null
   /** On a monotonic clock. */
   nowMs: number
@@ -54,6 +57,9 @@ export type FleetOutcome = Readonly<{
   reports: ReadonlyMap<string, ClusterReport>
 }>
 
+/** What our routes, names and balancers do, and which clusters clients reach by them. */
+export type Ways = Pick<FleetOutcome, 'route' | 'targets'> & Pick<FleetStatus, 'serving'>
+
 /** Decides about one GlobalService. */
 export function conclude(scene: FleetSituation): FleetOutcome {
   const { service, self, members, own, said, sightings, addresses, isConnected, hasWitness, before, nowMs } = scene
@@ -74,14 +80,9 @@ export function conclude(scene: FleetSituation): FleetOutcome {
     ? decide({ ...view, unconfirmed: reportsIn(scene.unconfirmed, scene), before, nowMs })
     : null
   const choices = decision?.choices ?? choicesOf({ ...view, lastWords: new Map() })
-  // A cluster that was left out withdraws when a member announces, and does not begin again when it loses sight of that.
-  const isRelieved =
-    before?.route.announces === false || [...said.values()].some(({ report: { rank } }) => rank !== null)
-  const route: FleetRoute =
-    decision?.route ?? (isRelieved ? { announces: false } : { announces: true, rank: lastRank(members) })
-  const targets = targetsOf({ service, choices, addresses })
-  const serving = servingOf({ service, said, choices, targets, decision })
-  const problem = isMember ? (ownProblem(service, own) ?? sharedProblem(self, service, addresses)) : null
+  const { route, targets, serving } = service.isStrict ? byLeases(scene) : byRanks(scene, choices, decision)
+  const found = [ownProblem(service, own), scene.leases?.problem, sharedProblem(self, service, addresses)]
+  const problem = isMember && worstIn(found.filter((one) => one !== null && one !== undefined))
   const problems = new Map([...(problem ? [[self, problem] as const] : []), ...scene.problems])
   const standings = choices.map(({ name: cluster, flaw }) => ({
     cluster,
@@ -114,15 +115,21 @@ export function conclude(scene: FleetSituation): FleetOutcome {
   }
 }
 
-type Conclusion = Pick<FleetSituation, 'service' | 'said'> &
-  Pick<FleetOutcome, 'choices' | 'targets'> &
-  Readonly<{ decision: FleetDecision | null }>
-
-/** With one address for all, routers decide. Otherwise names and balancers do. */
-function servingOf({ service, said, choices, targets, decision }: Conclusion): readonly string[] {
-  if (service.address) return decision ? routedTo(choices, said) : ([...said.values()][0]?.serving ?? [])
+/** With one address for all, routers decide who serves. Otherwise names and balancers do. */
+function byRanks(scene: FleetSituation, choices: readonly Choice[], decision: FleetDecision | null): Ways {
+  const { service, members, said, addresses, before } = scene
+  // A cluster that was left out withdraws when a member announces, and does not begin again when it loses sight of that.
+  const isRelieved =
+    before?.route.announces === false || [...said.values()].some(({ report: { rank } }) => rank !== null)
+  const route: FleetRoute =
+    decision?.route ?? (isRelieved ? { announces: false } : { announces: true, rank: lastRank(members) })
+  const targets = targetsOf({ service, choices, addresses })
+  if (service.address) {
+    return { route, targets, serving: decision ? routedTo(choices, said) : ([...said.values()][0]?.serving ?? []) }
+  }
   const served = new Set(choices.filter(({ flaw }) => flaw !== 'withoutEndpoints').map(({ name }) => name))
-  return targets.flatMap(({ cluster, isServing }) => (isServing && served.has(cluster) ? cluster : []))
+  const serving = targets.flatMap(({ cluster, isServing }) => (isServing && served.has(cluster) ? cluster : []))
+  return { route, targets, serving }
 }
 
 /** Routers send traffic to the lowest rank, also that of a stand-in. If that cluster fails, any route that we do not see wins. */

@@ -36,7 +36,7 @@ const CASES: readonly (readonly [string, number | null, readonly object[], reado
     ['an endpoint that cannot serve', null, PORTS, [on('n1', { canServe: false }), on('n2')], ['[2001:db8::2]:30080']],
     ['endpoints outside the nodes', null, PORTS, [on(null), on('n3')], []],
   ]
-const SHARED = { address: ONE, healthCheck: null }
+const SHARED = { isStrict: false, address: ONE, healthCheck: null }
 for (const [name, port, ports, endpoints, expected] of CASES) {
   test(`where others probe: ${name}`, () => {
     const probe = { type: 'tcp', port } as const
@@ -68,7 +68,12 @@ test('a cluster with an address of its own is probed there', () => {
     fails: 3,
   } as const
   const served = service(PORTS, { loadBalancer: { ingress: [{ ip: '192.0.2.7' }, { ip: '2001:db8::7' }] } })
-  const own = ownMember({ service: served, endpoints: [], nodes: NODES, global: { address: null, healthCheck } })
+  const own = ownMember({
+    service: served,
+    endpoints: [],
+    nodes: NODES,
+    global: { isStrict: false, address: null, healthCheck },
+  })
   assert.deepEqual(own?.probeAt, ['192.0.2.7:8080', '[2001:db8::7]:8080'])
 })
 

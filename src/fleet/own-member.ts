@@ -5,7 +5,7 @@ import { conditionOf, type KubeObject } from '../lib/object.ts'
 import { fieldAt, listAt, textAt } from '../lib/unchecked.ts'
 import type { Endpoint } from '../model/endpoint.ts'
 import type { GlobalService, HealthCheck } from './global-service.ts'
-import type { OwnMember } from './problems.ts'
+import { isProbedAtNodes, type OwnMember } from './problems.ts'
 import { MOST_PLACES } from './report.ts'
 
 export type OwnScene = Readonly<{
@@ -14,7 +14,7 @@ export type OwnScene = Readonly<{
   endpoints: readonly Endpoint[]
   /** By name: the addresses of the nodes that can be reached. */
   nodes: ReadonlyMap<string, Ip>
-  global: Pick<GlobalService, 'address' | 'healthCheck'>
+  global: Pick<GlobalService, 'address' | 'healthCheck' | 'isStrict'>
 }>
 
 /** Of a Service: whether the controller gives it what it asks for. */
@@ -39,7 +39,7 @@ export function ownMember({ service, endpoints, nodes, global }: OwnScene): OwnM
   const ips = listAt(service['status'], 'loadBalancer', 'ingress').flatMap(
     (entry) => parseIp(textAt(entry, 'ip')) ?? [],
   )
-  const isShared = global.address !== null
+  const isShared = isProbedAtNodes(global)
   const places = isShared ? nodesOf(endpoints, nodes) : ips
   const refusal = refusedBy(service, ASSIGNED)
   const silence = refusedBy(service, ANNOUNCED)

@@ -22,6 +22,7 @@ const SHORTEST: GlobalService = {
   policy: 'all',
   healthCheck: null,
   failbackMs: 0,
+  isStrict: false,
 }
 const CHECK = { intervalMs: 5000, timeoutMs: 1000, passes: 2, fails: 3 }
 const clusters = [{ name: 'a' }, { name: 'b' }]

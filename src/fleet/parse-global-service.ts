@@ -14,6 +14,7 @@ export const GLOBAL_SERVICE_CODES = [
   'invalidHealthCheck',
   'invalidFailback',
   'invalidWeight',
+  'invalidStrict',
 ] as const
 
 export type ParsedGlobalService =
@@ -33,6 +34,10 @@ export function parseGlobalService(object: KubeObject): ParsedGlobalService {
     const message = 'the policy failover needs the clusters in order of preference; list them here'
     flaws.error('missingClusters', 'spec.clusters', message)
   }
+  const isStrict = spec.boolean('strict') ?? false
+  if (isStrict && policy !== 'failover') {
+    flaws.error('invalidStrict', 'spec.strict', `strict only works with policy: failover; the policy is ${policy}`)
+  }
   const service = {
     namespace,
     name,
@@ -45,6 +50,7 @@ export function parseGlobalService(object: KubeObject): ParsedGlobalService {
     weights: readWeights(members, { policy, address }, flaws),
     healthCheck: spec.has('healthCheck') ? readHealthCheck(spec.section('healthCheck'), flaws) : null,
     failbackMs: readFailback(spec, policy, flaws),
+    isStrict,
   }
   return flaws.problems.length === 0 ? { ok: true, service } : { ok: false, problems: flaws.problems }
 }

@@ -20,6 +20,7 @@ const SERVICE: GlobalService = {
   policy: 'all',
   healthCheck: null,
   failbackMs: 0,
+  isStrict: false,
 }
 const FINE: OwnMember = { type: 'LoadBalancer', ips: [ADDRESS], refusal: null, silence: null, probeAt: [] }
 const REFUSED = { code: 'addressInNoPool', message: 'no pool holds 203.0.113.10' }

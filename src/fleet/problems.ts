@@ -13,6 +13,9 @@ export const MEMBER_CODES = [
   'addressInNoPool',
   'memberWithoutAddress',
   'memberNotAnnounced',
+  'noQuorum',
+  'noSpeakerAsks',
+  'quorumAtRisk',
   'addressTwice',
   'addressRefused',
   'notApplied',
@@ -64,6 +67,11 @@ export function holdsAddress(member: OwnMember | null, { address }: Pick<GlobalS
   return member.ips.some((ip) => sameIp(ip, address))
 }
 
+/** Whether others probe node ports. An address for all may lead to another cluster, and a strict standby announces none. */
+export function isProbedAtNodes({ address, isStrict }: Pick<GlobalService, 'address' | 'isStrict'>): boolean {
+  return address !== null || isStrict
+}
+
 /** What is wrong with the member of our own cluster. `member` is null if there is no Service. */
 export function ownProblem(
   service: GlobalService,
@@ -79,7 +87,7 @@ export function ownProblem(
   if (member.silence !== null) {
     return { code: 'memberNotAnnounced', message: `no node of this cluster announces ${name}: ${member.silence}` }
   }
-  if (!service.address || !service.healthCheck || member.probeAt.length > 0) return null
+  if (!isProbedAtNodes(service) || !service.healthCheck || member.probeAt.length > 0) return null
   const message = `the other clusters cannot probe Service ${name}: it has no node port for the health check, or no endpoint on a node with an address; do not set allocateLoadBalancerNodePorts: false`
   return { code: 'noProbeTarget', message }
 }
@@ -133,8 +141,17 @@ export function otherProblem(
   return { code: 'clocksDiffer', message }
 }
 
+/** The worst of several problems of one member. */
+export function worstIn(problems: readonly MemberProblem[]): MemberProblem | undefined {
+  return problems.toSorted(worstFirst)[0]
+}
+
+function worstFirst(a: MemberProblem, b: MemberProblem): number {
+  return MEMBER_CODES.indexOf(a.code) - MEMBER_CODES.indexOf(b.code)
+}
+
 /** The worst one, with its cluster. */
 export function worstOf(problems: ReadonlyMap<string, MemberProblem>): readonly [string, MemberProblem] | null {
-  const sorted = [...problems].toSorted(([, a], [, b]) => MEMBER_CODES.indexOf(a.code) - MEMBER_CODES.indexOf(b.code))
+  const sorted = [...problems].toSorted(([, a], [, b]) => worstFirst(a, b))
   return sorted[0] ?? null
 }

@@ -12,6 +12,11 @@ export type Target = Readonly<{
   weight: number
   /** Clients are sent here. The others are backups, in this order. */
   isServing: boolean
+  /**
+   * Only of our own cluster in a strict GlobalService: no client is sent here from this time on, in seconds since 1970. The
+   * DNS server and the balancer watch it themselves, because the fleet controller may be dead by then.
+   */
+  untilSeconds?: number
 }>
 
 export type TargetScene = Readonly<{

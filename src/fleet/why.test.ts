@@ -28,6 +28,6 @@ for (const [failbackMs, serving, members, expected] of CASES) {
     const standings = members.map((fields, index): Standing => {
       return { cluster: 'abc'[index] ?? '', flaw: null, why: '', code: null, ...fields }
     })
-    assert.equal(whyServing({ address: null, failbackMs }, serving.split(''), standings), expected)
+    assert.equal(whyServing({ address: null, isStrict: false, failbackMs }, serving.split(''), standings), expected)
   })
 }

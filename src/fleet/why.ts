@@ -21,6 +21,8 @@ const CODES: Readonly<Partial<Record<MemberCode, Clause>>> = {
   addressInNoPool: ['has no pool with the address', 'have no pool with the address'],
   memberWithoutAddress: ['does not have the address', 'do not have the address'],
   memberNotAnnounced: ['has no node that announces it', 'have no node that announces it'],
+  noQuorum: ['cannot use two Leases', 'cannot use two Leases'],
+  noSpeakerAsks: ['has no node that announces it', 'have no node that announces it'],
   notApplied: ['lacks the GlobalService', 'lack the GlobalService'],
 }
 
@@ -35,7 +37,7 @@ function isDoubtful(flaw: MemberFlaw): boolean {
 
 /** Clients are led to the clusters `reached`. `members` are in the order of preference. */
 export function whyServing(
-  service: Pick<GlobalService, 'address' | 'failbackMs'>,
+  service: Pick<GlobalService, 'address' | 'failbackMs' | 'isStrict'>,
   reached: readonly string[],
   members: readonly Standing[],
 ): string {
@@ -47,7 +49,7 @@ export function whyServing(
   for (const [index, member] of members.entries()) {
     if (serving.includes(member.cluster)) continue
     const why = clauseOf(member, index < first ? service.failbackMs : 0)
-    const clause = withTraffic(why, reached.includes(member.cluster), service.address !== null)
+    const clause = withTraffic(why, reached.includes(member.cluster), service)
     const known = clauses.get(clause[0])
     if (known) known.clusters.push(member.cluster)
     else clauses.set(clause[0], { clause, clusters: [member.cluster] })
@@ -55,17 +57,22 @@ export function whyServing(
   const others = clauses.values().map(({ clause: [one, several], clusters }) => {
     return `${list(clusters)} ${clusters.length === 1 ? one : several}`
   })
-  return [names, ...others].join('; ')
+  const leases = service.isStrict && reached.length === 0 ? ['the Leases have no holder yet'] : []
+  return [names, ...others, ...leases].join('; ')
 }
 
 const UNREACHED: Clause = ['cannot be reached', 'cannot be reached']
 
 /** Adds whether clients are led there all the same, or may be. */
-function withTraffic(why: Clause, isReached: boolean, isShared: boolean): Clause {
+function withTraffic(
+  why: Clause,
+  isReached: boolean,
+  { address, isStrict }: Pick<GlobalService, 'address' | 'isStrict'>,
+): Clause {
   if (isReached) return [`gets traffic, but ${why[0]}`, `get traffic, but ${why[1]}`]
-  if (why !== UNREACHED) return why
+  if (why !== UNREACHED || isStrict) return why
   // Its routes may stand, and its own DNS server may name it.
-  const doubt = `${why[0]} and ${isShared ? 'may still announce' : 'may serve, too'}`
+  const doubt = `${why[0]} and ${address ? 'may still announce' : 'may serve, too'}`
   return [doubt, doubt]
 }
 

@@ -101,6 +101,8 @@ function nameServerSets(zone: string, { nameServers }: DnsSetup): readonly Recor
  */
 export function recordsOf(hostname: string, { ttlSeconds, targets }: NamedTargets): readonly RecordSet[] {
   const name = `${hostname}.`
+  const limited = strictPrograms(targets)
+  if (limited) return [{ name, type: 'LUA', ttlSeconds, contents: limited }]
   const choices = RECORD_TYPES.map(([family, type]) => ({ type, weighted: [...weightsOf(family, targets)] }))
   const plain = choices.flatMap(({ type, weighted: [first, ...others] }) =>
     first && others.length === 0 ? { name, type, ttlSeconds, contents: [first[0]] } : [],
@@ -111,6 +113,20 @@ export function recordsOf(hostname: string, { ttlSeconds, targets }: NamedTarget
     return pairs.length > 1 ? `${type} "pickwrandom({${pairs.join('," "')}})"` : []
   })
   return programs.length === 0 ? plain : [...plain, { name, type: 'LUA', ttlSeconds, contents: programs }]
+}
+
+/** Like DOUBT, for a strict GlobalService. */
+const NOBODY = `error('no cluster is known to hold the Leases of this name')`
+
+/** Null: the answer needs no time limit, because it names another cluster, or because the GlobalService is not strict. */
+function strictPrograms(targets: readonly Target[]): readonly string[] | null {
+  const serving = targets.find(({ isServing }) => isServing)
+  if (!serving) return targets.length === 0 ? null : RECORD_TYPES.map(([, type]) => `${type} "${NOBODY}"`)
+  if (serving.untilSeconds === undefined) return null
+  return RECORD_TYPES.flatMap(([family, type]) => {
+    const ip = serving.ips.find((one) => one.family === family)
+    return ip ? `${type} ";if os.time()<${serving.untilSeconds} then return '${formatIp(ip)}' end ${NOBODY}"` : []
+  })
 }
 
 /** By address. Clusters that share an address are one choice. */

@@ -973,6 +973,9 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
             "weighted"
            ]
           },
+          "strict": {
+           "type": "boolean"
+          },
           "ttl": {
            "type": "string"
           }

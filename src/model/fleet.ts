@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Annotations for several clusters. The fleet controller writes `address` and `rank` to the Services of a GlobalService,
+ * Annotations for several clusters. The fleet controller writes `address`, `rank` and `permits` to the Services of a GlobalService,
  * where the controller and the speakers of the same cluster read them. Users write `shared`, `drain` and `switched-to`.
  */
 import type { AnnouncedService } from './service.ts'
@@ -10,6 +10,10 @@ const PREFIX = 'fleet.metallb.io/'
 export const FLEET_ADDRESS = `${PREFIX}address`
 /** On a Service: a number from 0 on, or `withdrawn`. Without it, the routes are as BGPAdvertisements say. */
 export const FLEET_RANK = `${PREFIX}rank`
+/** On the Service of a strict GlobalService: where speakers ask whether they may announce it (fleet/permit.ts). */
+export const FLEET_PERMITS = `${PREFIX}permits`
+/** All that the fleet controller writes to a Service. */
+export const FLEET_ANNOTATIONS: readonly string[] = [FLEET_ADDRESS, FLEET_RANK, FLEET_PERMITS]
 /** On an IPAddressPool whose addresses other clusters announce, too. It counts if the pools of all of them have it. */
 export const SHARED = `${PREFIX}shared`
 /** On a GlobalService, `true`: this cluster gives its traffic to others, as long as one of them can take it. */
@@ -29,7 +33,12 @@ export type FleetRoute = Readonly<{ announces: false }> | Readonly<{ announces: 
 /** Whether a GlobalService decides on this Service, too. */
 export function isMember(service: Pick<AnnouncedService, 'annotations'> | undefined): boolean {
   const { annotations = {} } = service ?? {}
-  return annotations[FLEET_ADDRESS] !== undefined || annotations[FLEET_RANK] !== undefined
+  return FLEET_ANNOTATIONS.some((name) => annotations[name] !== undefined)
+}
+
+/** Whether at most one cluster may announce the Service. */
+export function needsPermit({ annotations }: Pick<AnnouncedService, 'annotations'>): boolean {
+  return annotations[FLEET_PERMITS] !== undefined
 }
 
 /** Whether these annotations of a GlobalService tell the cluster `self` to give its traffic to others. */

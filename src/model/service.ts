@@ -4,7 +4,7 @@ import { type KubeObject, MOST_EXTERNAL_IPS, refOf } from '../lib/object.ts'
 import type { Problem } from '../lib/problem.ts'
 import { fieldsOf } from '../lib/unchecked.ts'
 import { nameIn, PREFIX, WRITTEN } from './annotations.ts'
-import { FLEET_ADDRESS, FLEET_RANK } from './fleet.ts'
+import { FLEET_ANNOTATIONS } from './fleet.ts'
 import type { PoolIndex } from './pool-index.ts'
 import { ObjectProblems, Section } from './read.ts'
 import type { Labels } from './selector.ts'
@@ -101,8 +101,6 @@ export function parseService(object: KubeObject, { fillDefaults }: { fillDefault
 
 /** Annotations of ours that only the controller reads. */
 const CONTROLLER_ANNOTATIONS: ReadonlySet<string> = new Set([WRITTEN, 'address-pool', 'loadBalancerIPs'])
-/** What the fleet controller tells speakers. */
-const FLEET_ANNOTATIONS: ReadonlySet<string> = new Set([FLEET_ADDRESS, FLEET_RANK])
 /** Fields of spec and status that only the controller reads. */
 const CONTROLLER_FIELDS: ReadonlySet<string> = new Set(
   'ipFamilyPolicy ipFamilies clusterIP clusterIPs selector ports loadBalancerIP externalIPs conditions'.split(' '),
@@ -116,7 +114,7 @@ const CONTROLLER_FIELDS: ReadonlySet<string> = new Set(
 export function keptBySpeaker(object: KubeObject): KubeObject {
   const { metadata, spec, status } = object
   const ours = Object.entries(metadata.annotations).filter(
-    ([key]) => FLEET_ANNOTATIONS.has(key) || !CONTROLLER_ANNOTATIONS.has(nameIn(key) ?? WRITTEN),
+    ([key]) => FLEET_ANNOTATIONS.includes(key) || !CONTROLLER_ANNOTATIONS.has(nameIn(key) ?? WRITTEN),
   )
   const annotations = ours.length === 0 ? NO_ANNOTATIONS : Object.fromEntries(ours)
   return {

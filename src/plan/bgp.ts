@@ -26,7 +26,7 @@ export type BgpPlan = Readonly<{ announce: true; routes: readonly PeerRoute[] }>
 export function planBgp(service: AnnouncedService, endpoints: readonly Endpoint[], site: Site): BgpPlan {
   const holding = holdingOf(service, site.world.model)
   if (!holding.ok) return holding.silence
-  const cluster = clusterRouteOf(service, holding)
+  const cluster = clusterRouteOf(service, holding, site.world)
   if (!cluster.announces) return withdrawn(service)
   const known = site.world.model.bgpByPool.get(holding.pool.name) ?? []
   const here = known.filter(({ nodes }) => nodes.has(site.node))

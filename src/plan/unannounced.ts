@@ -36,6 +36,9 @@ export function isIntended(reason: string): boolean {
   return reason === 'clusterWithdrawn'
 }
 
+/** A cluster that waits for its turn at a strict Service has to know whether it could announce, or it would ask in vain. */
+const AS_IF_PERMITTED = { permits: { has: () => true } }
+
 /** A node has no session with a BGPPeer. `why` is '' if the node does not know it. */
 export type SessionDown = Readonly<{ node: string; peer: string; why: string }>
 
@@ -43,7 +46,7 @@ export type SessionDown = Readonly<{ node: string; peer: string; why: string }>
 export function whyUnadvertised(service: Service, { model }: World): Unannounced | null {
   const holding = holdingOf(service, model)
   if (!holding.ok) return unannounced(holding.silence)
-  if (!clusterRouteOf(service, holding).announces) return unannounced(withdrawn(service))
+  if (!clusterRouteOf(service, holding, AS_IF_PERMITTED).announces) return unannounced(withdrawn(service))
   const pool = holding.pool.name
   if (advertisementsOf(pool, model).some(({ nodes }) => nodes.size > 0)) return null
   return unannounced(unadvertised(service, pool, [...model.nodes.keys()]))
@@ -90,11 +93,12 @@ function advertisementsOf(
 export function whyUnannounced(
   service: Service,
   endpoints: readonly Endpoint[],
-  { sessionsDown = [], ...world }: World & Readonly<{ sessionsDown?: readonly SessionDown[] }>,
+  { sessionsDown = [], ...known }: World & Readonly<{ sessionsDown?: readonly SessionDown[] }>,
 ): Unannounced {
+  const world = { ...known, ...AS_IF_PERMITTED }
   const holding = holdingOf(service, world.model)
   if (!holding.ok) return unannounced(holding.silence)
-  if (!clusterRouteOf(service, holding).announces) return unannounced(withdrawn(service))
+  if (!clusterRouteOf(service, holding, world).announces) return unannounced(withdrawn(service))
   if (!endpoints.some(({ canServe }) => canServe)) return unannounced(withoutEndpoints(service.key))
   const excluded = whyExcluded(service, holding.pool.name, world)
   if (excluded) return excluded
@@ -108,6 +112,7 @@ export function whyUnannounced(
     const pairs = routing.flatMap(({ node, routes }) => [...new Set(routes.map(({ peer }) => isDown(node, peer)))])
     const down = pairs.filter((one) => one !== undefined)
     if (down.length === pairs.length) return noSession(service, down)
+    if (!clusterRouteOf(service, holding).announces) return unannounced(withdrawn(service))
     return speakerSilent(
       routing.map(({ node }) => node),
       'send routes',

@@ -36,6 +36,8 @@ export type World = Readonly<{
   unaware?: ReadonlySet<string>
   /** Nodes that have a BGP session with no router, so they announce no routes; absent: none. */
   unheard?: ReadonlySet<string>
+  /** The strict Services that our own node may announce now, by `namespace/name`; absent: their annotations say so. */
+  permits?: Pick<ReadonlySet<string>, 'has'>
   /** --ignore-exclude-lb. */
   ignoreExcludeLabel: boolean
   /** Our own node is about to leave and still announces by BGP what it did. The reasons why it leaves are ignored. */

@@ -78,6 +78,21 @@ test('the control port refuses everybody but the fleet controller', async () => 
   await assertOnlyFleetIsAnswered(plan, 'show servers state\n', /srv_admin_state/)
 })
 
+test('strict: HAProxy sends clients to its own cluster until the deadline, and no longer', async () => {
+  const limited = (untilSeconds: number) => {
+    const { members, targets } = decided('a | b')
+    return { members, targets: targets.map((one) => (one.cluster === 'a' ? { ...one, untilSeconds } : one)) }
+  }
+  balancer.take(SHOP, limited(0))
+  await answers('b')
+  balancer.take(SHOP, limited(Math.floor(Date.now() / 1000) + 3))
+  await until(
+    async () => (await ask()) === 'a' || undefined,
+    () => 'a does not answer',
+  )
+  await answers('b')
+})
+
 test('clients reach the clusters by their weights', async () => {
   const percents = { a: 70, b: 20, c: 10 }
   balancer.take(SHOP, decided('a70 b20 c10'))

@@ -59,6 +59,7 @@ export function decided({ hostname, ttlSeconds = 10, weights }: Wish, ...down: r
     weights: new Map(Object.entries(weights)),
     healthCheck: null,
     failbackMs: 0,
+    isStrict: false,
   } as const
   const sighting = (name: string): Seen => ({ health: down.includes(name) ? 'down' : 'up', sinceMs: 0, why: '' })
   return conclude({

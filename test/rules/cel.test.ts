@@ -108,6 +108,13 @@ const ENFORCED: readonly Row[] = [
     taken: [globalService('g', { policy: 'weighted' }), globalService('g', { policy: 'all', address: '203.0.113.10' })],
   },
   {
+    place: 'GlobalService spec',
+    rule: "!has(self.strict) || !self.strict || (has(self.policy) && self.policy == 'failover')",
+    code: 'invalidStrict',
+    refused: [globalService('g', { strict: true }), globalService('g', { policy: 'all', strict: true })],
+    taken: [failover({ strict: true }), globalService('g', { strict: false })],
+  },
+  {
     place: 'GlobalService spec hostnames',
     rule: 'size(self) <= 100',
     code: 'schema',

@@ -359,6 +359,17 @@ test('a Service that other clusters served changes: whether a node should announ
   assert.deepEqual(take(), ['default/web False noEndpoints'])
 })
 
+test('a strict Service that stands by: its reason stays fresh, although no node begins to announce it', async () => {
+  const { clock, conditions, answer, lead, take } = rig()
+  await lead()
+  conditions.service('default/web', { ...HOLDS, isStrict: true })
+  for (const reason of ['noEndpoints', 'clusterWithdrawn', 'noSession'] as const) {
+    answer(reason)
+    await clock.pass(SILENCE_MS + 1000)
+    assert.deepEqual(take(), [`default/web False ${reason}`])
+  }
+})
+
 test('a router restarts: the conditions of 2,000 Services are written at a bounded rate, and only while they are true', async () => {
   const { clock, conditions, say, lead, take } = rig()
   await lead()

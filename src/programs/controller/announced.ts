@@ -100,7 +100,11 @@ type Watched = {
   askAtMs: number
   /** The condition is False, and another reason may be right now. */
   isDoubtful: boolean
+  isStrict?: boolean
 }
+
+/** `isStrict`: the Service may stand by for long, and its reason says whether the cluster could take over. */
+type Held = Readonly<{ holds: boolean; condition: Condition | null; isStrict?: boolean }>
 
 const ANNOUNCED_AGAIN: Condition = { status: 'True', reason: 'Announced', message: '' }
 
@@ -153,14 +157,14 @@ export class AnnouncedConditions {
   }
 
   /** Takes the current state of one of our Services (`namespace/name`) and its condition. */
-  service(key: string, { holds, condition }: Readonly<{ holds: boolean; condition: Condition | null }>): void {
+  service(key: string, { holds, condition, isStrict = false }: Held): void {
     const watched = this.#services.get(key)
+    const now = { told: condition, said: condition, isStrict }
     if (!holds) this.forget(key)
-    else if (watched) Object.assign(watched, { told: condition, said: condition })
-    else
-      this.#services.set(key, { told: condition, said: condition, silentSinceMs: null, askAtMs: 0, isDoubtful: false })
+    else if (watched) Object.assign(watched, now)
+    else this.#services.set(key, { ...now, silentSinceMs: null, askAtMs: 0, isDoubtful: false })
     // What makes a silence intended is in the Service itself, so it may have changed.
-    if (watched && isIntended(watched.said?.reason ?? '')) this.#doubt(watched)
+    if (watched && (isStrict || isIntended(watched.said?.reason ?? ''))) this.#doubt(watched)
     this.#look(key)
   }
 
@@ -294,8 +298,8 @@ export class AnnouncedConditions {
     const { reason, message } = why
     const isNews = watched.said?.reason !== reason || watched.said.message !== message
     // When speakers may run at last, the configuration does not change.
-    watched.isDoubtful = reason === 'speakersForbidden' || (isNews && reason === 'speakerSilent')
-    if (watched.isDoubtful) watched.askAtMs = clock.monotonicMs() + AGAIN_MS
+    watched.isDoubtful = watched.isStrict || reason === 'speakersForbidden' || (isNews && reason === 'speakerSilent')
+    if (watched.isDoubtful) watched.askAtMs = clock.monotonicMs() + (watched.isStrict ? SILENCE_MS : AGAIN_MS)
     if (isNews) this.#say(key, watched, { status: 'False', reason, message })
     if (watched.isDoubtful) this.#wakeAt(watched.askAtMs)
   }

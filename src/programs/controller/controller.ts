@@ -5,6 +5,7 @@
  * Events are collected and processed once per turn of the event loop. Any number of controllers may run. All of them
  * keep the objects in memory; the leader decides and writes (term.ts).
  */
+
 import type { PoolCounters } from '../../ipam/ledger.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { Fault } from '../../lib/fault.ts'
@@ -12,6 +13,7 @@ import type { Log } from '../../lib/log.ts'
 import { Loop } from '../../lib/loop.ts'
 import type { ObjectEvent, ObjectSink, ObjectSource } from '../../lib/object.ts'
 import type { Problem } from '../../lib/problem.ts'
+import { needsPermit } from '../../model/fleet.ts'
 import type { Model } from '../../model/model.ts'
 import type { Service } from '../../model/service.ts'
 import type { Unannounced } from '../../plan/unannounced.ts'
@@ -237,7 +239,8 @@ export class Controller {
     if (!change) return
     this.#term?.take(change, event.object)
     const held = this.#services.get(change.key)?.held
-    if (held) this.#announced?.service(change.key, { holds: held.ips.length > 0, condition: held.announced })
+    const isStrict = needsPermit(event.object.metadata)
+    if (held) this.#announced?.service(change.key, { holds: held.ips.length > 0, condition: held.announced, isStrict })
     else this.#announced?.forget(change.key)
   }
 

@@ -10,6 +10,7 @@ import {
   listeningPort,
   namedAddressList,
   namedNetworkList,
+  optionalAddress,
   optionalPort,
   optionalToggle,
   remotePlace,
@@ -192,6 +193,10 @@ export const FLEET_FLAGS = {
     help: 'address outside all clusters, such as a router, that shows whether this cluster is cut off; port 179 unless given',
     port: 179,
     env: 'METALLB_WITNESS',
+  }),
+  'pod-ip': optionalAddress({
+    help: 'own address, at whose UDP port 7948 speakers ask whether they may announce a strict GlobalService',
+    env: 'METALLB_POD_IP',
   }),
   'cluster-networks': namedNetworkList({
     help: 'where the Services of other clusters may have their addresses, such as b=198.51.100.0/24; without it: anywhere but in networks of ours',

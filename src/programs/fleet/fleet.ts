@@ -9,6 +9,7 @@ import { conclude, type FleetOutcome, type FleetSituation } from '../../fleet/ou
 import { parseGlobalService } from '../../fleet/parse-global-service.ts'
 import { reportOf } from '../../fleet/report.ts'
 import { type Seen, type Sight, seenNow, unseen } from '../../fleet/sighting.ts'
+import { wishOf } from '../../fleet/strict.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { Ip } from '../../lib/ip.ts'
 import type { Log } from '../../lib/log.ts'
@@ -24,6 +25,7 @@ import type { PoolWatch } from './pool-watch.ts'
 import type { ProbedMember, Prober } from './probing/prober.ts'
 import type { Publisher } from './publisher.ts'
 import type { Results } from './results.ts'
+import type { Strict } from './strict/strict.ts'
 
 export type FleetOptions = Readonly<{
   /** Name of our own cluster. */
@@ -37,6 +39,7 @@ export type FleetOptions = Readonly<{
   prober: Pick<Prober, 'set' | 'sighting'>
   /** Null: there is none. */
   witness: Readonly<{ isReached: boolean }> | null
+  strict: Pick<Strict, 'view' | 'want' | 'forget'>
   results: Results
   publishers: readonly Publisher[]
   /** Whether this replica writes. */
@@ -159,6 +162,7 @@ export class Fleet {
   /** Returns whether other members are to be probed. */
   #forget(key: string): boolean {
     this.#entries.delete(key)
+    this.#options.strict.forget(key)
     this.#publish(key, null)
     this.#options.results.release(key, this.#options.own.service(key))
     return this.#probe(key, new Map())
@@ -174,7 +178,7 @@ export class Fleet {
       return this.#probe(key, new Map())
     }
     const { scene, probed } = this.#gather(key, entry, object)
-    const outcome = conclude(scene)
+    const outcome = this.#conclude(key, entry, scene)
     if (leads() && entry.isOurs) this.#say(key, entry.outcome?.status.serving ?? servingIn(object), outcome)
     entry.outcome = outcome
     entry.seen = scene.sightings
@@ -189,6 +193,17 @@ export class Fleet {
     const isConfirmed = !probed.has(self) || (prober.sighting(memberKey(key, self))?.health ?? 'unknown') !== 'unknown'
     results.write(key, { outcome, object, service: own.service(key), problems, unpublished, isConfirmed })
     return this.#probe(key, probed)
+  }
+
+  #conclude(key: string, { isOurs, service }: Entry, scene: FleetSituation): FleetOutcome {
+    const { strict } = this.#options
+    if (!isOurs || !service.isStrict) {
+      strict.forget(key)
+      return conclude(scene)
+    }
+    const outcome = conclude({ ...scene, leases: strict.view(key) })
+    strict.want(key, scene.members, wishOf(outcome, scene))
+    return outcome
   }
 
   #publish(key: string, outcome: FleetOutcome | null): void {

@@ -45,7 +45,7 @@ test('the Service of a new GlobalService is asked for, but what came meanwhile i
   changed.length = 0
   own.take([applied(slice('one', 5))], false)
   await clock.advance(1)
-  assert.equal(own.member(KEY, { address: null, healthCheck: null }).endpoints, 6)
+  assert.equal(own.member(KEY, { address: null, healthCheck: null, isStrict: false }).endpoints, 6)
   assert.deepEqual([own.unread.has(KEY), changed.at(-1)], [false, KEY])
   assert.ok(own.service(KEY))
 })
@@ -53,13 +53,13 @@ test('the Service of a new GlobalService is asked for, but what came meanwhile i
 test('endpoints go with their slice, and with the GlobalService', () => {
   const { own, changed } = rig()
   own.take([applied(object('GlobalService')), applied(slice('one', 2)), applied(slice('two', 1))], true)
-  assert.equal(own.member(KEY, { address: null, healthCheck: null }).endpoints, 3)
+  assert.equal(own.member(KEY, { address: null, healthCheck: null, isStrict: false }).endpoints, 3)
   changed.length = 0
   own.take([deleted({ ...slice('one', 0), metadata: { ...slice('one', 0).metadata, labels: {} } })], false)
-  assert.equal(own.member(KEY, { address: null, healthCheck: null }).endpoints, 1)
+  assert.equal(own.member(KEY, { address: null, healthCheck: null, isStrict: false }).endpoints, 1)
   assert.deepEqual(changed, [KEY])
   own.take([deleted(object('GlobalService'))], false)
-  assert.equal(own.member(KEY, { address: null, healthCheck: null }).endpoints, 0)
+  assert.equal(own.member(KEY, { address: null, healthCheck: null, isStrict: false }).endpoints, 0)
 })
 
 test('a Service with annotations of a GlobalService that is gone is remembered until they are removed', () => {

@@ -86,7 +86,7 @@ export class OwnCluster {
   /** The Service, and the number of its endpoints that can serve. */
   member(
     key: string,
-    global: Pick<GlobalService, 'address' | 'healthCheck'>,
+    global: Pick<GlobalService, 'address' | 'healthCheck' | 'isStrict'>,
   ): Readonly<{ member: OwnMember | null; endpoints: number }> {
     const endpoints = [...(this.#endpoints.get(key)?.values() ?? [])].flat()
     const scene = { service: this.service(key), endpoints, nodes: this.#nodes, global }

@@ -12,7 +12,7 @@ import {
   SERVICES,
 } from '../../kube/resource.ts'
 import type { WatchedResource } from '../../kube/source.ts'
-import { type Clock, within } from '../../lib/clock.ts'
+import { bootMs, type Clock, within } from '../../lib/clock.ts'
 import { formatIp, type Ip } from '../../lib/ip.ts'
 import type { ObjectEvent } from '../../lib/object.ts'
 import { supervise } from '../../lib/supervise.ts'
@@ -37,6 +37,8 @@ import { Witness } from './probing/witness.ts'
 import { dnsSetupOf, openPublishers, type PublishersOptions } from './publishers.ts'
 import { Results } from './results.ts'
 import { SERVER_LABEL, ServerPods } from './servers/server-pods.ts'
+import { isForLeases, LeaseServers } from './strict/lease-servers.ts'
+import { Strict } from './strict/strict.ts'
 
 /** Time limit at shutdown for what is not written yet. The next leader makes the remaining decisions again. */
 const MOMENT_MS = 300
@@ -55,8 +57,11 @@ export function openReplica(flags: FleetFlags, around: Around): Startable & Read
   let isInitial = true
   // Without an API server nobody leads, and names and balancer still have to follow what happens.
   const podsOf: Common['podsOf'] = (server) => (isInitial || replica.follows() ? null : pods.of(server))
-  const parts = openParts(flags, { ...place, writer, leads, podsOf })
-  const { own, others, fleet, pools } = parts
+  // The last leader then goes on renewing the Leases of strict GlobalServices.
+  let hasLed = false
+  const ledLast = () => hasLed && !replica.follows()
+  const parts = openParts(flags, { ...place, writer, leads, podsOf, ledLast })
+  const { own, others, leaseServers, fleet, pools } = parts
   const sources = {
     ...parts,
     self: flags.cluster,
@@ -70,7 +75,9 @@ export function openReplica(flags: FleetFlags, around: Around): Startable & Read
 
   const onEvents = (events: readonly ObjectEvent[]) => {
     pods.take(events)
-    others.take(events.filter(({ object }) => object.kind === SECRETS.kind))
+    const secrets = events.filter(({ object }) => object.kind === SECRETS.kind)
+    others.take(secrets.filter(({ object }) => !isForLeases(object)))
+    for (const event of secrets) leaseServers.take(event)
     for (const { type, object } of events) {
       if (object.kind !== CONFIGURATION_STATES.kind) continue
       pools.take(type === 'applied' ? fieldsOf(object['status']) : null)
@@ -83,6 +90,7 @@ export function openReplica(flags: FleetFlags, around: Around): Startable & Read
     await replica.stand({
       onLead() {
         log.info('leading', { leader: podOf(replica.leader) })
+        hasLed = true
         fleet.begin()
         // After an outage of the API server, the watches may pause for longer than the Lease.
         const { leaderSince, source } = replica
@@ -110,7 +118,7 @@ export function openReplica(flags: FleetFlags, around: Around): Startable & Read
 
 type Common = Omit<Around, 'metrics' | 'history'> &
   Pick<PublishersOptions, 'podsOf'> &
-  Readonly<{ writer: Writer; leads(): boolean }>
+  Readonly<{ writer: Writer; leads(): boolean; ledLast(): boolean }>
 
 /** What looks and decides. Each part is told of changes in the others by the fleet. */
 function openParts(flags: FleetFlags, place: Common) {
@@ -124,17 +132,26 @@ function openParts(flags: FleetFlags, place: Common) {
   const onSight = (member: string) => onChange(member.slice(0, member.lastIndexOf('/')))
   const prober = new Prober({ clock, random: Math.random, onChange: onSight })
   const witness = openWitness(flags, clock, onChange)
-  const results = new Results({ ...common, onDue: onChange })
+  const leaseServers = new LeaseServers()
+  const strict = new Strict({
+    ...common,
+    servers: leaseServers,
+    writes: place.ledLast,
+    podIp: flags['pod-ip'],
+    bootMs,
+    onChange,
+  })
+  const results = new Results({ ...common, issuer: strict.issuer, onDue: onChange })
   const publishers = openPublishers(flags, { ...common, own, others, onChange })
   const { 'cluster-networks': services, 'cluster-node-networks': nodes } = flags
   const borders = { services, nodes, around: (ip: Ip) => own.around(ip) }
-  const parts = { own, others, borders, states, pools, prober, witness, results, publishers }
+  const parts = { own, others, borders, states, pools, prober, witness, strict, results, publishers }
   const fleet: Fleet = new Fleet({ ...common, ...parts })
   const close = () => {
     fleet.stop()
-    for (const part of [own, others, prober, witness, ...publishers]) part?.close()
+    for (const part of [own, others, prober, witness, strict, leaseServers, ...publishers]) part?.close()
   }
-  return { own, others, states, pools, witness, publishers, fleet, close }
+  return { own, others, leaseServers, states, pools, witness, publishers, fleet, close }
 }
 
 function openWitness({ witness }: FleetFlags, clock: Clock, onChange: (service: null) => void): Witness | null {

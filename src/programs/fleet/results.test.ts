@@ -23,6 +23,7 @@ const SERVICE = {
   policy: 'failover',
   healthCheck: null,
   failbackMs: 0,
+  isStrict: false,
 } as const
 
 function object(kind: string, fields: object = {}, annotations: Readonly<Record<string, string>> = {}): KubeObject {
@@ -81,7 +82,7 @@ for (const [name, story, expected] of CASES) {
         problems: [],
         unpublished: [],
       })
-    const results = new Results({ writer, leads: () => true, clock, onDue: put })
+    const results = new Results({ issuer: 'here', writer, leads: () => true, clock, onDue: put })
     for (const letter of story.split('')) {
       if (letter === '.') await clock.advance(100)
       else if (letter === 'm') await clock.advance(60_000)
@@ -109,7 +110,7 @@ test('the condition Ready names what is not published and the worst problem of a
 function writtenFor(outcome: FleetOutcome, unpublished: FleetResult['unpublished'] = []): unknown {
   const writes: StatusWrite[] = []
   const writer = { status: (write: StatusWrite) => writes.push(write) }
-  const results = new Results({ writer, leads: () => true, clock: new SimClock(), onDue: () => {} })
+  const results = new Results({ issuer: 'here', writer, leads: () => true, clock: new SimClock(), onDue: () => {} })
   results.write('default/demo', {
     outcome,
     object: object('GlobalService'),
@@ -151,7 +152,7 @@ for (const [name, fields, expected] of CONDITIONS) {
 test('the annotations of the Service are written once, and again if somebody removes them', () => {
   const writes: StatusWrite[] = []
   const writer = { status: (write: StatusWrite) => void (write.object.kind === 'Service' && writes.push(write)) }
-  const results = new Results({ writer, leads: () => true, clock: new SimClock(), onDue: () => {} })
+  const results = new Results({ issuer: 'here', writer, leads: () => true, clock: new SimClock(), onDue: () => {} })
   const put = (service: KubeObject) => {
     results.write('default/demo', {
       outcome: outcomeOf('up', ''),
@@ -167,7 +168,7 @@ test('the annotations of the Service are written once, and again if somebody rem
   put(at('2', object('Service', {}, annotations)))
   assert.deepEqual(
     writes.map((write) => write.annotations),
-    [annotations],
+    [{ ...annotations, 'fleet.metallb.io/permits': null }],
   )
   put(at('3', object('Service')))
   assert.equal(writes.length, 2)
@@ -175,7 +176,7 @@ test('the annotations of the Service are written once, and again if somebody rem
 
 test('a replica that does not lead writes nothing', () => {
   const writer = { status: () => assert.fail('it writes') }
-  const results = new Results({ writer, leads: () => false, clock: new SimClock(), onDue: () => {} })
+  const results = new Results({ issuer: 'here', writer, leads: () => false, clock: new SimClock(), onDue: () => {} })
   const result = {
     outcome: outcomeOf('up', ''),
     object: object('GlobalService'),
@@ -190,7 +191,7 @@ test('a replica that does not lead writes nothing', () => {
 test('a replica that leads again does not rely on what it handed in before, which may not have been sent', () => {
   const writes: StatusWrite[] = []
   const writer = { status: (write: StatusWrite) => writes.push(write) }
-  const results = new Results({ writer, leads: () => true, clock: new SimClock(), onDue: () => {} })
+  const results = new Results({ issuer: 'here', writer, leads: () => true, clock: new SimClock(), onDue: () => {} })
   const result = {
     outcome: outcomeOf('up', ''),
     object: object('GlobalService'),

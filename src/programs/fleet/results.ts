@@ -13,11 +13,13 @@ import { formatIp } from '../../lib/ip.ts'
 import { type KubeObject, refOf, type StatusWrite } from '../../lib/object.ts'
 import type { Problem } from '../../lib/problem.ts'
 import { type Fields, fieldsOf, isRecord, listAt, textAt } from '../../lib/unchecked.ts'
-import { FLEET_ADDRESS, FLEET_RANK, fleetRankText, fleetRouteOf } from '../../model/fleet.ts'
+import { FLEET_ADDRESS, FLEET_PERMITS, FLEET_RANK, fleetRankText, fleetRouteOf } from '../../model/fleet.ts'
 import { sentenceOf } from '../daemon/problem-log.ts'
 
 export type ResultsOptions = Readonly<{
   writer: Readonly<{ status(write: StatusWrite): void }>
+  /** Where speakers ask this replica about strict GlobalServices. */
+  issuer: string
   /** Whether this replica writes. */
   leads(): boolean
   clock: Clock
@@ -75,9 +77,11 @@ export class Results {
   write(key: string, { outcome, object, service, problems, unpublished, isConfirmed }: FleetResult): void {
     const { route, hasService, service: wanted } = outcome
     const address = hasService && wanted.address ? formatIp(wanted.address) : null
+    const isStrict = hasService && wanted.isStrict
     this.#annotate(key, service, {
       [FLEET_ADDRESS]: address,
-      [FLEET_RANK]: address === null ? null : fleetRankText(route),
+      [FLEET_RANK]: address !== null || isStrict ? fleetRankText(route) : null,
+      [FLEET_PERMITS]: isStrict ? this.#options.issuer : null,
     })
     const worst = worstOf(outcome.status.problems)
     const { isServed, warnings, status } = outcome
@@ -96,7 +100,7 @@ export class Results {
   release(key: string, service: KubeObject | null): void {
     this.#statuses.delete(key)
     if (service && keepsWithdrawn(service)) return
-    this.#annotate(key, service, { [FLEET_ADDRESS]: null, [FLEET_RANK]: null })
+    this.#annotate(key, service, { [FLEET_ADDRESS]: null, [FLEET_RANK]: null, [FLEET_PERMITS]: null })
     if (!service) this.#annotations.delete(key)
   }
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `metallb speaker`: builds the parts from top to bottom. Each part gets those before it. */
 import type { NamePattern } from '../../l2/scan.ts'
-import { systemClock as clock } from '../../lib/clock.ts'
+import { bootMs, systemClock as clock } from '../../lib/clock.ts'
 import { Fault } from '../../lib/fault.ts'
 import type { Log } from '../../lib/log.ts'
 import { supervise } from '../../lib/supervise.ts'
@@ -15,6 +15,7 @@ import { Conflicts } from './layer2/conflicts.ts'
 import { readExcludedInterfaces } from './layer2/exclude-interfaces.ts'
 import { openResponder } from './layer2/open-responder.ts'
 import { registerRingMetrics, registerSpeakerMetrics } from './metrics.ts'
+import { openPermits } from './permits.ts'
 import { nodeDiscovery } from './ring/discovery.ts'
 import { membersDocument } from './ring/members-document.ts'
 import { openMembership, pauseLimitMs } from './ring/open-membership.ts'
@@ -121,6 +122,7 @@ async function openParts(flags: SpeakerFlags, environment: Configured, log: Log)
     membership,
     routing,
     conflicts,
+    permits: openPermits({ clock, bootMs, log }),
     recall,
     log,
     namespace,

@@ -14,12 +14,12 @@ import type { ObjectEvent, ObjectSource } from '../../lib/object.ts'
 import type { ObjectRef, Problem } from '../../lib/problem.ts'
 import { supervise } from '../../lib/supervise.ts'
 import { EXCLUDE_LABEL_CODES } from '../../model/codes.ts'
+import { FLEET_PERMITS } from '../../model/fleet.ts'
 import type { Model } from '../../model/model.ts'
 import { drainedNodes, ignoresExcludeLabel } from '../../model/node.ts'
 import { list } from '../../model/wording.ts'
-import { type BgpPlan, heardBgp, planBgp } from '../../plan/bgp.ts'
+import { heardBgp } from '../../plan/bgp.ts'
 import { gateOf } from '../../plan/gate.ts'
-import { type L2Plan, planL2 } from '../../plan/l2.ts'
 import { otherSender, reportsBgp } from '../../plan/reporter.ts'
 import type { World } from '../../plan/world.ts'
 import { Configuration } from '../daemon/configuration.ts'
@@ -28,7 +28,9 @@ import { Catalog, type Known } from './catalog.ts'
 import { Decisions, PROTOCOLS, type Protocol } from './decisions.ts'
 import { DrainReport } from './drain-report.ts'
 import { type ConflictReadings, NO_CONFLICTS } from './layer2/conflicts.ts'
+import type { Permits } from './permits.ts'
 import type { Planned, SpeakerObserver } from './planned.ts'
+import { Planner, type Plans } from './planner.ts'
 import type { Membership } from './ring/membership.ts'
 import { type RingView, weakenedSince } from './ring/ring-view.ts'
 import type { Routing } from './routers/routing.ts'
@@ -55,6 +57,8 @@ export type SpeakerOptions = Readonly<{
   recall?: (() => Promise<string | null>) | undefined
   /** Without it nothing is announced by BGP. */
   routing?: Routing
+  /** Without it no Service of a strict GlobalService is announced. */
+  permits?: Permits
   /** Other stations that claim addresses announced here. */
   conflicts?: ConflictReadings & Pick<SpeakerObserver, 'planned'>
 }>
@@ -74,8 +78,7 @@ export class Speaker {
   readonly #problemLog: ProblemLog
   readonly #decisions: Readonly<Record<Protocol, Decisions>>
   readonly #drainReport: DrainReport
-  /** The model by which each announced Service was planned. */
-  readonly #announcedBy = new Map<string, Model>()
+  readonly #planner: Planner
   #world: World | null = null
   #sourceProblems: readonly Problem[] = []
   #inbox: ObjectEvent[] = []
@@ -102,11 +105,13 @@ export class Speaker {
     const { namespace, responder, membership, routing } = options
     this.#configuration = new Configuration(namespace, routing && { listens: routing.listens })
     this.#catalog = new Catalog(options)
+    this.#planner = new Planner({ ...options, speaksBgp: routing !== undefined })
     this.#decisions = { layer2: new Decisions(options, 'layer2'), bgp: new Decisions(options, 'bgp') }
     this.#drainReport = new DrainReport(options, this.#decisions)
     this.#problemLog = new ProblemLog(options.log, (problem) => options.source.locate(problem))
     responder.onSuspended((pausedMs) => supervise('planning after a pause', this.#replan(pausedMs)))
     membership?.onChange(() => this.#membersChanged())
+    options.permits?.onChange((key) => this.#planAgain([key]))
     routing?.onChange(() => {
       this.#worldStale = true
       this.#loop.poke()
@@ -171,7 +176,11 @@ export class Speaker {
     await Promise.all([this.#rereading, membership?.resync(), nextTurn()])
     if (pause !== this.#pauses) return
     this.#confirmWanted = true
-    for (const key of this.#catalog.keys()) this.#dirty.add(key)
+    this.#planAgain(this.#catalog.keys())
+  }
+
+  #planAgain(services: Iterable<string>): void {
+    for (const key of services) this.#dirty.add(key)
     this.#loop.poke()
   }
 
@@ -220,6 +229,7 @@ export class Speaker {
   async stop(): Promise<void> {
     const { membership, routing, responder } = this.#options
     this.#loop.close()
+    this.#options.permits?.close()
     responder.handOver()
     const leaveRing = async () => {
       if (membership) await membership.leave(this.#decisions.layer2.announced().length)
@@ -311,9 +321,9 @@ export class Speaker {
   }
 
   #worldOf(model: Model): World | null {
-    const { node, membership, mute, routing } = this.#options
+    const { node, membership, mute, routing, permits = new Set<string>() } = this.#options
     const ignoreExcludeLabel = ignoresExcludeLabel(this.#options.ignoreExcludeLabel, model.nodes)
-    const own = { model, ignoreExcludeLabel, draining: routing?.isDraining ?? false }
+    const own = { model, ignoreExcludeLabel, permits, draining: routing?.isDraining ?? false }
     if (!membership) {
       // Without a member list, nobody can tell when others have begun to answer, so only routes are drained.
       const speakers = new Set(model.nodes.keys())
@@ -329,20 +339,18 @@ export class Speaker {
     const { membership, routing } = this.#options
     const responder = membership?.claims ?? this.#options.responder
     const known = this.#catalog.get(key)
+    this.#options.permits?.follow(key, known?.service.annotations[FLEET_PERMITS])
     if (!known) {
       responder.set(key, [])
       routing?.set(key, [])
-      this.#announcedBy.delete(key)
+      this.#planner.forget(key)
       for (const decisions of Object.values(this.#decisions)) decisions.gone(key)
       this.#tell({ key, uid: '', l2: null, bgp: null, gate: null })
       return
     }
-    const { plans, by } = this.#planIn(world, known)
-    const { l2, bgp } = plans
+    const { l2, bgp } = this.#planner.plan(known, world)
     responder.set(key, l2.announce ? l2.claims : [])
     routing?.set(key, bgp?.announce ? bgp.routes : [])
-    if (l2.announce || bgp?.announce) this.#announcedBy.set(key, by)
-    else this.#announcedBy.delete(key)
     // The sessions get all routes; the log and the observers leave out peers that cannot have a session.
     const told = { l2, bgp: bgp && heardBgp(bgp, routing?.deaf ?? new Map()) }
     this.#decide(known, told)
@@ -361,31 +369,4 @@ export class Speaker {
     const ips = service.ingress.map(({ ip }) => ip)
     routed.decided(service.key, bgp?.announce ? { announce: true, ips } : bgp)
   }
-
-  /**
-   * An announced address that is in no pool any more stays announced by its former configuration until the controller
-   * moves the Service. The controller may be slow or down, and clients must not wait for it.
-   */
-  #planIn(world: World, known: Known): { plans: Plans; by: Model } {
-    const { key } = known.service
-    const before = this.#announcedBy.get(key)
-    const plans = this.#plansIn(world, known)
-    const { l2 } = plans
-    if (!before || l2.announce || l2.reason !== 'ipNotAllowed') return { plans, by: world.model }
-    // Pools and advertisements as they were; Nodes, live speakers and draining as they are now.
-    const { nodes, peers } = world.model
-    const former = this.#plansIn({ ...world, model: { ...before, nodes, peers } }, known)
-    if (!former.l2.announce && !former.bgp?.announce) return { plans, by: world.model }
-    this.#options.log.warn(`${l2.message}; until then it stays announced`, { service: key, code: l2.reason })
-    return { plans: former, by: before }
-  }
-
-  #plansIn(world: World, { service, endpoints }: Known): Plans {
-    const site = { world, node: this.#options.node }
-    const isRouted = this.#options.routing !== undefined && world.model.bgpByPool.size > 0
-    return { l2: planL2(service, endpoints, site), bgp: isRouted ? planBgp(service, endpoints, site) : null }
-  }
 }
-
-/** `bgp` is null if nothing asks for announcements by BGP. */
-type Plans = Readonly<{ l2: L2Plan; bgp: BgpPlan | null }>

@@ -54,7 +54,8 @@ spec:
         [variables.both + [dyn(['metadata', 'webhooks', 'spec', 'status', 'data'])],
         variables.both.map(o, o.metadata) + [dyn(['annotations', 'generation', 'managedFields', 'resourceVersion'])],
         variables.both.map(o, o.metadata.?annotations.orValue({}))
-        + [dyn(['metallb.io/ip-allocated-from-pool', 'fleet.metallb.io/address', 'fleet.metallb.io/rank'])],
+        + [dyn(['metallb.io/ip-allocated-from-pool', 'fleet.metallb.io/address', 'fleet.metallb.io/rank',
+        'fleet.metallb.io/permits'])],
         variables.both.map(o, o.?spec.orValue({})) + [dyn(['conversion'])],
         variables.both.map(o, o.?spec.?conversion.orValue({})) + [dyn(['webhook'])],
         variables.conversions + [dyn(['clientConfig'])],

@@ -40,6 +40,7 @@ spec:
     - ports:
         - {port: {{ include "metallb.metricsPort" . }}}
         - {port: {{ include "metallb.healthPort" (list . "fleet") }}}
+        - {port: 7948, protocol: UDP} # speakers ask whether they may announce a strict GlobalService
   egress: # to everything: API servers and node ports of other clusters, the witness, and DNS
     - {}
 {{- end }}

@@ -1,7 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Tells the Pods of HAProxy which clusters serve. */
 import { isDeepStrictEqual } from 'node:util'
-import { type BalancerPort, balancerCommands, type Destinations } from '../../../fleet/balancer-port.ts'
+import {
+  type BalancerPort,
+  balancerCommands,
+  type Destinations,
+  deadlineCommands,
+} from '../../../fleet/balancer-port.ts'
 import type { ServiceProblem } from '../../../fleet/service-problems.ts'
 import type { Clock } from '../../../lib/clock.ts'
 import type { Log } from '../../../lib/log.ts'
@@ -33,7 +38,9 @@ export class Balancer implements Publisher {
   constructor(options: BalancerOptions) {
     this.#options = options
     const commandsFor = (ports: readonly BalancerPort[]) => this.#commandsFor(ports)
-    const open = (port: ControlPort) => new Haproxy({ ...options, port, commandsFor })
+    const deadlines = () =>
+      (this.#ports ?? []).flatMap((port) => deadlineCommands(port, this.#decided.get(port.service) ?? NOTHING))
+    const open = (port: ControlPort) => new Haproxy({ ...options, port, commandsFor, deadlines })
     this.#fillers = new Fillers({ ...options, open, onChange: () => this.#tell() })
   }
 

@@ -16,6 +16,8 @@ type HaproxyOptions = Readonly<{
   port: ControlPort
   /** The commands that lead from these ports to what is decided now. */
   commandsFor(ports: readonly BalancerPort[]): readonly string[]
+  /** The commands that set deadlines. HAProxy's state does not show these, so they are sent with each read. */
+  deadlines(): readonly string[]
   clock: Clock
   log: Log
 }>
@@ -74,7 +76,7 @@ export class Haproxy implements Filler {
   }
 
   async #read(): Promise<readonly BalancerPort[]> {
-    const answer = await this.#ask('show servers state')
+    const answer = await this.#ask([...this.#options.deadlines(), 'show servers state'].join(';'))
     const ports = balancerPortsIn(answer)
     if (!ports) throw new Fault({ code: 'noHaproxy' }, `it answers '${shortened(answer)}'`)
     return ports

@@ -33,6 +33,7 @@ function outcomeOf(self: string): FleetOutcome {
       weights: new Map(),
       healthCheck: null,
       failbackMs: 0,
+      isStrict: false,
     },
     members: ['a', 'b'],
     memory: null,

@@ -170,6 +170,10 @@ spec:
                     - all
                     - failover
                     - weighted
+                strict:
+                  description: 'At most one cluster serves, also when the line between the clusters is cut. Leases in three API servers
+                    decide which one, so a switch takes up to 20 s. Needs the policy failover, and BGP. Default: false.'
+                  type: boolean
                 ttl:
                   description: 'For how long resolvers keep an answer for the hostnames, from 1s to 24h. Default: 10s.'
                   type: string
@@ -179,6 +183,8 @@ spec:
               x-kubernetes-validations:
                 - message: the policy failover needs the clusters in order of preference
                   rule: '!has(self.policy) || self.policy != ''failover'' || (has(self.clusters) && size(self.clusters) > 0)'
+                - message: strict only works with the policy failover
+                  rule: '!has(self.strict) || !self.strict || (has(self.policy) && self.policy == ''failover'')'
                 - message: routers cannot share one address by weight; remove it, so that each cluster has its own
                   rule: '!has(self.address) || !has(self.policy) || self.policy != ''weighted'''
                 - message: anything but immediate needs the policy failover and a healthCheck

@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { globalService } from '../../test/model/objects.ts'
+import { parseIp } from '../lib/ip.ts'
+import { balancerCommands, deadlineCommands } from './balancer-port.ts'
+import { conclude, type FleetSituation } from './outcome.ts'
+import { parseGlobalService } from './parse-global-service.ts'
+import type { Wish } from './quorum.ts'
+import { reportOf } from './report.ts'
+import { type LeaseView, leaseProblem, wishOf } from './strict.ts'
+import { recordsOf } from './zone.ts'
+
+const ipOf = (text: string) => parseIp(text) ?? assert.fail(text)
+const [OF_A, OF_B] = [ipOf('192.0.2.1'), ipOf('192.0.2.2')]
+const seen = (health: 'up' | 'down' | 'unknown') => ({ health, sinceMs: 0, why: '' })
+const NOW_MS = 600_000
+const NOBODY: LeaseView = { first: null, sureUntilWallMs: null, problem: null }
+const OURS: LeaseView = { ...NOBODY, first: 'b', sureUntilWallMs: 1_234_999 }
+
+type Case = Readonly<{
+  failback?: string
+  /** Fields of the status of a; null: a cannot be read. */
+  a?: object | null
+  b?: 'drained' | 'failing'
+  leases?: LeaseView
+}>
+
+/** As b sees it, which is the second of two clusters. */
+function situation({ failback = 'immediate', a = {}, b, leases = NOBODY }: Case): FleetSituation {
+  const clusters = [{ name: 'a' }, { name: 'b' }]
+  const spec = { policy: 'failover', strict: true, clusters, failback, healthCheck: { tcp: {} } }
+  const read = parseGlobalService(globalService('shop', spec))
+  const said = a && reportOf({ cluster: 'a', endpoints: 1, members: [{ cluster: 'a', health: 'Up' }], ...a })
+  const member = { type: 'LoadBalancer', ips: [OF_B], refusal: null, silence: null, probeAt: ['10.0.0.2:30080'] }
+  return {
+    service: read.ok ? read.service : assert.fail('invalid'),
+    self: 'b',
+    members: ['a', 'b'],
+    own: { member, endpoints: 1, isDrained: b === 'drained' },
+    said: new Map(said ? [['a', said]] : []),
+    problems: new Map(),
+    sightings: new Map(Object.entries({ a: seen('unknown'), b: seen(b === 'failing' ? 'down' : 'up') })),
+    addresses: new Map(Object.entries({ a: [OF_A], b: [OF_B] })),
+    isConnected: true,
+    hasWitness: false,
+    leases,
+    before: { route: { announces: false }, fineSinceMs: new Map([['a', NOW_MS - 120_000]]) },
+    nowMs: NOW_MS,
+  }
+}
+
+const troubled = (code: string) => ({ members: [{ cluster: 'a', health: 'Up', code }] })
+const WISHES: readonly [string, Case, Wish][] = [
+  ['the preferred cluster is fine', {}, 'leave'],
+  ['its failback is manual', { failback: 'manual' }, 'keep'],
+  ['its failback is not due', { failback: '5m' }, 'keep'],
+  ['its failback is due', { failback: '1m' }, 'leave'],
+  ['it cannot be read', { a: null }, 'take'],
+  ['it is drained', { a: { drained: true } }, 'take'],
+  ['it has no endpoints', { a: { endpoints: 0 } }, 'take'],
+  ['it could not get two Leases', { a: troubled('noQuorum') }, 'take'],
+  ['it could not announce', { a: troubled('memberNotAnnounced') }, 'take'],
+  ['it lacks only one Lease', { a: troubled('quorumAtRisk') }, 'leave'],
+  ['we are drained', { b: 'drained', failback: 'manual' }, 'leave'],
+  ['we are drained, and the other cluster is lost', { b: 'drained', a: null }, 'take'],
+  ['both are drained, so a switch would gain nothing', { b: 'drained', a: { drained: true } }, 'keep'],
+  ['we fail behind a cut line', { b: 'failing', a: null }, 'leave'],
+]
+for (const [name, given, wish] of WISHES) {
+  test(`${name}: ${wish}`, () => {
+    const scene = situation(given)
+    assert.equal(wishOf(conclude(scene), scene), wish)
+  })
+}
+
+function waysOf(given: Case) {
+  const outcome = conclude(situation(given))
+  const places = ['active1', 'backup1', 'own'].map((server) => ({ server, ip: '', port: 80, weight: 1, isUsed: false }))
+  const port = { name: '80:default:shop', service: 'default/shop', targetPort: 80, places }
+  const orders = [...deadlineCommands(port, outcome), ...balancerCommands(port, outcome)]
+  return {
+    announces: outcome.route.announces,
+    message: outcome.status.message,
+    name: recordsOf('shop.example.com', { ttlSeconds: 1, targets: outcome.targets })[0]?.contents[0],
+    balancer: orders.flatMap((order) => /(\w+ addr \S+|own weight 0|int\(\d+\))/.exec(order)?.[0] ?? []).join(', '),
+  }
+}
+
+const NO_ANSWER = "error('no cluster is known to hold the Leases of this name')"
+
+test('the holder announces, and its name and its balancer lead to it until a deadline', () => {
+  assert.deepEqual(waysOf({ leases: OURS, a: null }), {
+    announces: true,
+    message: 'b serves; a cannot be reached',
+    name: `A ";if os.time()<1234 then return '192.0.2.2' end ${NO_ANSWER}"`,
+    balancer: 'int(1234), backup1 addr 192.0.2.1, own addr 192.0.2.2, own weight 0',
+  })
+})
+
+test('the other cluster announces nothing, and leads to the holder', () => {
+  assert.deepEqual(waysOf({ leases: { ...NOBODY, first: 'a' } }), {
+    announces: false,
+    message: 'a serves; b stands by',
+    name: '192.0.2.1',
+    balancer: 'int(0), active1 addr 192.0.2.1, own addr 192.0.2.2, own weight 0',
+  })
+})
+
+test('Leases in our name that we are not sure of count for nothing', () => {
+  const { announces, message, name } = waysOf({ leases: { ...NOBODY, first: 'b' } })
+  assert.deepEqual([announces, name], [false, `A "${NO_ANSWER}"`])
+  assert.equal(message, 'no cluster serves; a and b stand by; the Leases have no holder yet')
+})
+
+const FINE = { names: ['a', 'b', 'w'], failures: [], stranger: null, hasTwins: false }
+const away = (...names: string[]) => ({ failures: names.map((name) => ({ name, why: 'no answer' })) })
+const PROBLEMS: readonly [object, string][] = [
+  [{ names: [] }, 'noQuorum: strict needs the Leases of exactly three API servers, and this cluster has none;'],
+  [{ names: ['a', 'b', 'v', 'w'] }, 'noQuorum: strict needs the Leases of exactly three API servers'],
+  [away('a', 'w'), 'noQuorum: this cluster cannot serve, because it cannot use the Leases of a (no answer), w'],
+  [away('w'), 'quorumAtRisk: this cluster cannot use the Lease of w (no answer), so'],
+  [{ hasTwins: true }, 'quorumAtRisk: two of the Secrets'],
+  [{ stranger: { holder: 'a', apiServers: 'a,b,x' } }, 'quorumAtRisk: cluster a has its Leases in a, b and x, and'],
+]
+for (const [found, start] of PROBLEMS) {
+  test(start, () => {
+    const problem = leaseProblem({ ...FINE, ...found })
+    assert.equal(`${problem?.code}: ${problem?.message}`.slice(0, start.length), start)
+  })
+}

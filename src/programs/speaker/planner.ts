@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Plans Services for this node, by both protocols. An announced address that is in no pool any more stays announced by its former
+ * configuration until the controller moves the Service. The controller may be slow or down, and clients must not wait for it.
+ */
+import type { Log } from '../../lib/log.ts'
+import type { Model } from '../../model/model.ts'
+import { type BgpPlan, planBgp } from '../../plan/bgp.ts'
+import { type L2Plan, planL2 } from '../../plan/l2.ts'
+import type { World } from '../../plan/world.ts'
+import type { Known } from './catalog.ts'
+
+/** `bgp` is null if nothing asks for announcements by BGP. */
+export type Plans = Readonly<{ l2: L2Plan; bgp: BgpPlan | null }>
+
+type PlannerOptions = Readonly<{ node: string; speaksBgp: boolean; log: Log }>
+
+export class Planner {
+  readonly #options: PlannerOptions
+  /** The model by which each announced Service was planned. */
+  readonly #announcedBy = new Map<string, Model>()
+
+  constructor(options: PlannerOptions) {
+    this.#options = options
+  }
+
+  /** What this node announces for the Service. */
+  plan(known: Known, world: World): Plans {
+    const { key } = known.service
+    const plans = this.#plansIn(world, known)
+    const { l2 } = plans
+    const before = this.#announcedBy.get(key)
+    if (before && !l2.announce && l2.reason === 'ipNotAllowed') {
+      // Pools and advertisements as they were; Nodes, live speakers and draining as they are now.
+      const { nodes, peers } = world.model
+      const former = this.#plansIn({ ...world, model: { ...before, nodes, peers } }, known)
+      if (announces(former)) {
+        this.#options.log.warn(`${l2.message}; until then it stays announced`, { service: key, code: l2.reason })
+        return former
+      }
+    }
+    if (announces(plans)) this.#announcedBy.set(key, world.model)
+    else this.forget(key)
+    return plans
+  }
+
+  /** The Service `namespace/name` is gone. */
+  forget(key: string): void {
+    this.#announcedBy.delete(key)
+  }
+
+  #plansIn(world: World, { service, endpoints }: Known): Plans {
+    const site = { world, node: this.#options.node }
+    const isRouted = this.#options.speaksBgp && world.model.bgpByPool.size > 0
+    return { l2: planL2(service, endpoints, site), bgp: isRouted ? planBgp(service, endpoints, site) : null }
+  }
+}
+
+function announces({ l2, bgp }: Plans): boolean {
+  return l2.announce || bgp?.announce === true
+}

@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Random histories of a strict GlobalService in simulated time: the real rounds of the fleet controllers against three API
+ * servers, with cuts, slow and lost requests, restarts, deleted Leases, clocks that run fast, and any wishes.
+ */
+import assert from 'node:assert/strict'
+import { LEASE_MS, type Wish } from '../../src/fleet/quorum.ts'
+import { KubeFault, type KubeFaultCode, type KubeRequest } from '../../src/kube/api.ts'
+import { sleep } from '../../src/lib/clock.ts'
+import { fieldsOf, textAt } from '../../src/lib/unchecked.ts'
+import type { LeaseRounds, LeaseRoundsOptions } from '../../src/programs/fleet/strict/lease-rounds.ts'
+import { randomFrom } from '../scenarios/gossip-ring.ts'
+import { SimClock } from './clock.ts'
+
+const SERVERS = ['a', 'b', 'w']
+const WISHES: readonly Wish[] = ['take', 'take', 'keep', 'leave']
+/** For so long after its permit has ended, a cluster may still have routes. */
+const WITHDRAWAL_MS = 4000
+const STEP_MS = 500
+/** A leftover Lease is renewed once more by a slow request, ends, and is taken in a later round. */
+const SETTLED_MS = 2 * LEASE_MS + 10_000
+
+type Open = (options: LeaseRoundsOptions) => LeaseRounds
+
+/** An API server with room for one Lease. */
+class LeaseStore {
+  lease: Readonly<Record<string, unknown>> | null = null
+  #uid = ''
+  #version = 0
+  readonly #name: string
+
+  constructor(name: string) {
+    this.#name = name
+  }
+
+  answer({ method, body }: KubeRequest): unknown {
+    if (method === 'POST' && this.lease) return fault('alreadyExists')
+    if (method !== 'POST' && !this.lease) return fault('notFound')
+    if (method === 'GET') return this.lease
+    if (method === 'PUT' && textAt(body, 'metadata', 'resourceVersion') !== `${this.#version}`) return fault('conflict')
+    this.#version++
+    if (method === 'POST') this.#uid = `${this.#name}${this.#version}`
+    const metadata = { ...fieldsOf(fieldsOf(body)['metadata']), uid: this.#uid, resourceVersion: `${this.#version}` }
+    this.lease = { ...fieldsOf(body), metadata }
+    return this.lease
+  }
+}
+
+function fault(code: KubeFaultCode): KubeFault {
+  return new KubeFault({ code, status: 0, retryAfterMs: null }, code)
+}
+
+class History {
+  readonly clock = new SimClock()
+  readonly stores = new Map(SERVERS.map((name) => [name, new LeaseStore(name)]))
+  /** By `cluster server`: the longest delay in each direction; Infinity: cut. */
+  readonly delays = new Map<string, number>()
+  readonly members: readonly string[]
+  readonly rounds = new Map<string, LeaseRounds>()
+  /** By cluster: until when its speakers may announce. They outlive their fleet controller. */
+  readonly permits = new Map<string, number>()
+  readonly #random: () => number
+  readonly #open: Open
+
+  constructor(random: () => number, open: Open) {
+    this.#random = random
+    this.#open = open
+    this.members = ['a', 'b', 'c'].slice(0, this.pick([2, 2, 3]))
+    for (const cluster of this.members) this.restart(cluster, this.pick(WISHES))
+  }
+
+  pick<T>(values: readonly T[]): T {
+    return values[Math.floor(this.#random() * values.length)] ?? assert.fail('nothing to pick')
+  }
+
+  restart(self: string, wish: Wish): void {
+    const { clock, members } = this
+    this.rounds.get(self)?.close()
+    const [offsetMs, rate] = [this.#random() * 1e6, 1 + this.#random() * 0.02]
+    const all = SERVERS.map((name) => ({ name, api: { request: (one: KubeRequest) => this.#send(self, name, one) } }))
+    const bootMs = () => offsetMs + clock.monotonicMs() * rate
+    const rounds = this.#open({ self, servers: { all }, writes: () => true, clock, bootMs, onChange() {} })
+    rounds.candidacy = { members, wish }
+    this.rounds.set(self, rounds)
+  }
+
+  disturb(): void {
+    const { members } = this
+    const [cluster, server] = [this.pick(members), this.pick(SERVERS)]
+    const delay = () => this.delays.set(`${cluster} ${server}`, this.pick([5, 5, 1000, 20_000, Infinity, Infinity]))
+    const wish = () =>
+      Object.assign(this.rounds.get(cluster) ?? {}, { candidacy: { members, wish: this.pick(WISHES) } })
+    const restart = () => this.restart(cluster, this.pick(WISHES))
+    const remove = () => Object.assign(this.stores.get(this.pick(SERVERS)) ?? {}, { lease: null })
+    this.pick([delay, delay, delay, wish, wish, restart, remove])()
+  }
+
+  /** Lets time pass, and fails if two clusters may serve at the same time. Returns those that served at every step. */
+  async pass(ms: number): Promise<readonly string[]> {
+    let steady = this.members
+    for (let leftMs = ms; leftMs > 0; leftMs -= STEP_MS) {
+      await this.clock.advance(STEP_MS)
+      const nowMs = this.clock.monotonicMs()
+      const untilMs = (cluster: string) => this.permits.get(cluster) ?? -Infinity
+      for (const [cluster, rounds] of this.rounds) {
+        if (rounds.leftMs > 0) this.permits.set(cluster, Math.max(untilMs(cluster), nowMs + rounds.leftMs))
+      }
+      const reached = this.members.filter((cluster) => nowMs < untilMs(cluster) + WITHDRAWAL_MS)
+      assert.ok(reached.length <= 1, `${reached.join(' and ')} serve at ${nowMs} ms`)
+      steady = steady.filter((cluster) => nowMs < untilMs(cluster))
+    }
+    return steady
+  }
+
+  /** A request may arrive long after its sender has given up. */
+  async #send(cluster: string, server: string, request: KubeRequest): Promise<unknown> {
+    const mostMs = this.delays.get(`${cluster} ${server}`) ?? 5
+    const exchange = async () => {
+      await sleep(this.clock, this.#random() * mostMs)
+      const answer = this.stores.get(server)?.answer(request)
+      await sleep(this.clock, this.#random() * mostMs)
+      return answer
+    }
+    const timeout = sleep(this.clock, request.timeoutMs ?? 0).then(() => fault('timeout'))
+    const answer = await Promise.race([timeout, ...(mostMs === Infinity ? [] : [exchange()])])
+    if (answer instanceof KubeFault) throw answer
+    return answer
+  }
+}
+
+/** Plays the histories with the seeds from 1 on. Throws for the first one that fails. */
+export async function checkLeaseHistories(count: number, open: Open): Promise<void> {
+  for (let seed = 1; seed <= count; seed++) {
+    await play(randomFrom(seed), open).catch((cause: unknown) => assert.fail(`seed ${seed}: ${String(cause)}`))
+  }
+}
+
+/**
+ * Plays one history. Throws if two clusters serve at once, or if nobody serves after the faults have ended, or if the holder
+ * then stops because any one API server is away.
+ */
+async function play(random: () => number, open: Open): Promise<void> {
+  const history = new History(random, open)
+  const { members, delays, rounds } = history
+  for (let step = 0; step < 25; step++) {
+    history.disturb()
+    await history.pass(history.pick([500, 2000, 8000, 17_000]))
+  }
+  delays.clear()
+  const eager = [history.pick(members), history.pick(members)]
+  for (const [cluster, one] of rounds) one.candidacy = { members, wish: eager.includes(cluster) ? 'take' : 'leave' }
+  await history.pass(20_000 + SETTLED_MS)
+  const away = history.pick(SERVERS)
+  for (const cluster of members) delays.set(`${cluster} ${away}`, Infinity)
+  const [holder = 'nobody'] = await history.pass(2 * LEASE_MS)
+  assert.ok(eager.includes(holder), `${holder} serves all the time, and ${eager.join(' or ')} should`)
+  for (const one of rounds.values()) one.close()
+}
