@@ -78,11 +78,13 @@ test('the control port refuses everybody but the fleet controller', async () => 
   await assertOnlyFleetIsAnswered(plan, 'show servers state\n', /srv_admin_state/)
 })
 
+/** Our own cluster is a, and may serve until then. */
+const limited = (untilSeconds: number) => {
+  const { members, targets } = decided('a | b')
+  return { members, targets: targets.map((one) => (one.cluster === 'a' ? { ...one, untilSeconds } : one)) }
+}
+
 test('strict: HAProxy sends clients to its own cluster until the deadline, and no longer', async () => {
-  const limited = (untilSeconds: number) => {
-    const { members, targets } = decided('a | b')
-    return { members, targets: targets.map((one) => (one.cluster === 'a' ? { ...one, untilSeconds } : one)) }
-  }
   balancer.take(SHOP, limited(0))
   await answers('b')
   balancer.take(SHOP, limited(Math.floor(Date.now() / 1000) + 3))

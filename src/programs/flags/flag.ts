@@ -108,10 +108,17 @@ export function remotePlace(about: Readonly<{ help: string; port: number; env?: 
   return { ...rest, initial: null, parse, expected, isSwitch: false }
 }
 
+const addressOrNone = (value: string) => (value === '' ? null : parseIp(value))
+
 /** An IP address; null: none is given. */
 export function optionalAddress(about: Readonly<{ help: string; env?: string }>): Flag<Ip | null> {
-  const parse = (value: string) => (value === '' ? null : parseIp(value))
-  return { ...about, initial: null, parse, expected: 'an IP address, such as 192.0.2.1', isSwitch: false }
+  return {
+    ...about,
+    initial: null,
+    parse: addressOrNone,
+    expected: 'an IP address, such as 192.0.2.1',
+    isSwitch: false,
+  }
 }
 
 const TRUE: ReadonlySet<string> = new Set(['1', 't', 'T', 'TRUE', 'true', 'True'])
