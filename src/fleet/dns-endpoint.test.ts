@@ -72,6 +72,7 @@ const CASES: readonly (readonly [string, Scene, string | null])[] = [
   ['one of two that reaches nobody writes', { heard: 'b', members: 'a b', isConnected: false }, A],
   ['nor the witness: it does not', { heard: 'b', members: 'a b', isConnected: false, hasWitness: true }, ''],
   ['a GlobalService without names', { heard: 'b a', hostnames: [] }, ''],
+  ['no cluster holds the Leases of a strict GlobalService', { heard: 'b a', serving: '' }, null],
   ['no address is known', { heard: 'b a', addresses: {} }, null],
   [
     'several clusters serve several names',

@@ -74,6 +74,12 @@ for (const [name, given, wish] of WISHES) {
   })
 }
 
+test('while the specs differ, no cluster waits for the other: each of them may put the other first', () => {
+  const problems = new Map([['a', { code: 'specsDiffer', message: '' } as const]])
+  const scene = { ...situation({}), problems }
+  assert.equal(wishOf(conclude(scene), scene), 'take')
+})
+
 function waysOf(given: Case) {
   const outcome = conclude(situation(given))
   const places = ['active1', 'backup1', 'own'].map((server) => ({ server, ip: '', port: 80, weight: 1, isUsed: false }))
@@ -107,21 +113,29 @@ test('the other cluster announces nothing, and leads to the holder', () => {
   })
 })
 
+test('a cluster that cannot see the Leases leads to the member that says it serves', () => {
+  const { announces, message, name } = waysOf({ a: { traffic: 'a' } })
+  assert.deepEqual([announces, message, name], [false, 'a serves; b stands by', '192.0.2.1'])
+})
+
 test('Leases in our name that we are not sure of count for nothing', () => {
   const { announces, message, name } = waysOf({ leases: { ...NOBODY, first: 'b' } })
   assert.deepEqual([announces, name], [false, `A "${NO_ANSWER}"`])
   assert.equal(message, 'no cluster serves; a and b stand by; the Leases have no holder yet')
 })
 
-const FINE = { names: ['a', 'b', 'w'], failures: [], stranger: null, hasTwins: false }
+const FINE = { names: ['a', 'b', 'w'], failures: [], strangers: [], hasTwins: false }
 const away = (...names: string[]) => ({ failures: names.map((name) => ({ name, why: 'no answer' })) })
+const OTHER = { holder: 'a', apiServers: 'a,b,x' }
 const PROBLEMS: readonly [object, string][] = [
   [{ names: [] }, 'noQuorum: strict needs the Leases of exactly three API servers, and this cluster has none;'],
   [{ names: ['a', 'b', 'v', 'w'] }, 'noQuorum: strict needs the Leases of exactly three API servers'],
   [away('a', 'w'), 'noQuorum: this cluster cannot serve, because it cannot use the Leases of a (no answer), w'],
   [away('w'), 'quorumAtRisk: this cluster cannot use the Lease of w (no answer), so'],
   [{ hasTwins: true }, 'quorumAtRisk: two of the Secrets'],
-  [{ stranger: { holder: 'a', apiServers: 'a,b,x' } }, 'quorumAtRisk: cluster a has its Leases in a, b and x, and'],
+  [{ strangers: [OTHER] }, 'quorumAtRisk: cluster a has its Leases in a, b and x, and'],
+  [{ strangers: [OTHER, OTHER] }, 'noQuorum: cluster a has its Leases in a, b and x, and'],
+  [{ strangers: [OTHER], ...away('w') }, 'noQuorum: cluster a has its Leases'],
 ]
 for (const [found, start] of PROBLEMS) {
   test(start, () => {

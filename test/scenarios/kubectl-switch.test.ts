@@ -92,6 +92,8 @@ const PREVIEWS: readonly (readonly [string, string, Global, string, string?])[] 
   ['a target that one sees fail', '--to b', seen('Down='), 'cannot d/shop: c sees b fail the health check'],
   ['a target that one does not see', '--to b', seen('Unknown='), 'cannot d/shop: c sees b not at all'],
   ['a target without the address', '--to b', seen('Up=addressInNoPool'), 'cannot d/shop: c reports addressInNoPool'],
+  ['a target that lacks one of three Leases', '--to b', seen('Up=quorumAtRisk'), 'move   d/shop'],
+  ['a target that lacks two', '--to b', seen('Up=noQuorum'), 'cannot d/shop: c reports noQuorum'],
   ['a wrong clock', '--to b', seen('Up=clocksDiffer'), 'move   d/shop'],
   ['a member that lacks it', '--to b', { members: 'a=Up=,b=Up=,c=Down=notApplied,', in: { c: null } }, 'move '],
   ['a lost cluster', '--to b', {}, 'cannot d/shop: cluster c cannot be asked', 'c'],
