@@ -18,11 +18,11 @@ export type DnsRecord = Readonly<{
 type Decided = Pick<FleetOutcome, 'members' | 'reports' | 'service' | 'targets'> &
   Readonly<{ status: Pick<FleetOutcome['status'], 'report'> }>
 
-/** The records that our cluster writes: none if another one does. Null: no address is known, so what is written stays. */
+/** The records that our cluster writes: none if another one does. Null: no address serves, so what is written stays. */
 export function recordsOf(outcome: Decided, hasWitness: boolean): readonly DnsRecord[] | null {
   const { service, targets } = outcome
   if (service.hostnames.length === 0 || !isWriter(outcome, hasWitness)) return []
-  if (targets.length === 0) return null
+  if (!targets.some(({ isServing }) => isServing)) return null
   const has = ({ ips }: (typeof targets)[number], wanted: string) => ips.some(({ family }) => family === wanted)
   // ExternalDNS must not delete records here. So a type that only some clusters have would stay when they are lost.
   const common = RECORD_TYPES.filter(([family]) => targets.every((target) => has(target, family)))

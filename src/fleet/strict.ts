@@ -34,8 +34,10 @@ const DISABLING: ReadonlySet<MemberCode | undefined> = new Set<MemberCode>([
  */
 export function wishOf(
   { choices, memory, status }: Pick<FleetOutcome, 'choices' | 'memory' | 'status'>,
-  { service: { failbackMs }, self, said, nowMs }: Pick<FleetSituation, 'service' | 'self' | 'said' | 'nowMs'>,
+  scene: Pick<FleetSituation, 'service' | 'self' | 'said' | 'problems' | 'nowMs'>,
 ): Wish {
+  const { self, said, problems, nowMs } = scene
+  const { failbackMs } = scene.service
   const standings = choices.map(({ name, flaw }) => {
     const own = name === self ? status : said.get(name)
     if (!own) return { name, badness: FLAWS.indexOf('unknown') }
@@ -43,7 +45,10 @@ export function wishOf(
   })
   const ours = standings.find(({ name }) => name === self)
   if (!ours || standings.some(({ badness }) => badness < ours.badness)) return 'leave'
-  const preferred = standings.slice(0, standings.indexOf(ours)).filter(({ badness }) => badness === ours.badness)
+  // A cluster with another spec may have another order, and wait for ours.
+  const preferred = standings
+    .slice(0, standings.indexOf(ours))
+    .filter(({ name, badness }) => badness === ours.badness && problems.get(name)?.code !== 'specsDiffer')
   if (preferred.length === 0) return 'take'
   const isDue = (name: string) =>
     failbackMs !== 'manual' && nowMs - (memory?.fineSinceMs.get(name) ?? nowMs) >= failbackMs
@@ -67,11 +72,11 @@ export function byLeases(scene: Pick<FleetSituation, 'self' | 'members' | 'said'
   }
 }
 
-/** Behind a cut line, a single Lease of another cluster may be all that we see. Without Leases, the members are believed. */
+/** Behind a cut line, a single Lease of another cluster may be all that we see. If we see none, the members are believed. */
 function holderOf({ self, said, leases }: Pick<FleetSituation, 'self' | 'said' | 'leases'>): string | null {
-  if (!leases) return [...said].find(([name, { serving }]) => serving.includes(name))?.[0] ?? null
-  if (leases.sureUntilWallMs !== null) return self
-  return leases.first === self ? null : leases.first
+  if (leases && leases.sureUntilWallMs !== null) return self
+  if (leases?.first && leases.first !== self) return leases.first
+  return [...said].find(([name, { serving }]) => serving.includes(name))?.[0] ?? null
 }
 
 type Findings = Readonly<{
@@ -79,8 +84,8 @@ type Findings = Readonly<{
   names: readonly string[]
   /** API servers that do not answer, or refuse. */
   failures: readonly Readonly<{ name: string; why: string }>[]
-  /** A Lease whose holder counts other API servers. */
-  stranger: StrictLease | null
+  /** Leases whose holder counts other API servers. */
+  strangers: readonly StrictLease[]
   /** Two of the Leases are the same object. */
   hasTwins: boolean
 }>
@@ -88,7 +93,7 @@ type Findings = Readonly<{
 const atRisk = (message: string): MemberProblem => ({ code: 'quorumAtRisk', message })
 
 /** What is wrong with the three API servers; null: nothing. */
-export function leaseProblem({ names, failures, stranger, hasTwins }: Findings): MemberProblem | null {
+export function leaseProblem({ names, failures, strangers, hasTwins }: Findings): MemberProblem | null {
   if (names.length !== API_SERVERS) {
     const found = names.length === 0 ? 'none' : `Secrets for ${list(names)}`
     const message = `strict needs the Leases of exactly three API servers, and this cluster has ${found}; kubectl metallb fleet secret NAME --leases prints such a Secret`
@@ -98,11 +103,13 @@ export function leaseProblem({ names, failures, stranger, hasTwins }: Findings):
   if (names.length - failures.length < MAJORITY) {
     return { code: 'noQuorum', message: `this cluster cannot serve, because it cannot use the Leases of ${whys}` }
   }
-  if (stranger) {
-    const { holder, apiServers } = stranger
-    return atRisk(
-      `cluster ${holder} has its Leases in ${list(apiServers.split(','))}, and this cluster in ${list(names)}, so this cluster cannot take over; give all clusters the same three Secrets`,
-    )
+  if (strangers[0]) {
+    const { holder, apiServers } = strangers[0]
+    const message = `cluster ${holder} has its Leases in ${list(apiServers.split(','))}, and this cluster in ${list(names)}, so this cluster cannot take over; give all clusters the same three Secrets`
+    // With `noQuorum`, the holder does not let its Leases end for us.
+    return names.length - failures.length - strangers.length < MAJORITY
+      ? { code: 'noQuorum', message }
+      : atRisk(message)
   }
   if (hasTwins) return atRisk(`two of the Secrets for ${list(names)} lead to the same API server; correct one`)
   if (failures.length === 0) return null

@@ -110,13 +110,13 @@ export class LeaseRounds {
     this.#failures = new Map([...failed].map(([name, why]) => [name, { why, isLasting: this.#failures.has(name) }]))
     const lasting = [...this.#failures].flatMap(([name, { why, isLasting }]) => (isLasting ? { name, why } : []))
     const { votes } = poll()
-    const stranger = votes.find((vote) => vote.holder !== self && isOfOthers(vote, apiServers)) ?? null
+    const strangers = votes.filter((vote) => vote.holder !== self && isOfOthers(vote, apiServers))
     const uids = votes.flatMap(({ uid }) => uid || [])
     const { leftMs } = this
     this.view = {
       first: frontRunner(poll()),
       sureUntilWallMs: leftMs > 0 ? clock.wallMs() + leftMs : null,
-      problem: leaseProblem({ names, failures: lasting, stranger, hasTwins: new Set(uids).size < uids.length }),
+      problem: leaseProblem({ names, failures: lasting, strangers, hasTwins: new Set(uids).size < uids.length }),
     }
   }
 

@@ -15,14 +15,19 @@ export type StrictOptions = LeaseRoundsOptions & Readonly<{ podIp: Ip | null }>
 /** A speaker asks once a second for each Service. Signing for one who floods us would delay the Leases. */
 const MOST_ANSWERS_PER_SERVICE = 3
 const MOST_ASKERS = 20_000
+/**
+ * How long a new leader of the cluster that serves waits for the first question. After an outage of the API server, the watches of
+ * speakers pause for up to 30 s. Until then they ask the former leader, which still answers.
+ */
+const HANDOVER_MS = 45_000
 
 export class Strict {
   /** The value of the annotation that leads speakers here. */
   readonly issuer: string
   readonly #options: StrictOptions
   readonly #keys = generateKeyPairSync('ed25519')
-  /** By GlobalService, `namespace/name`. `askedMs`: when a speaker last asked, or had no reason to ask here. */
-  readonly #services = new Map<string, { rounds: LeaseRounds; askedMs: number }>()
+  /** By GlobalService, `namespace/name`. `dueMs`: by when a speaker should ask. */
+  readonly #services = new Map<string, { rounds: LeaseRounds; dueMs: number }>()
   /** Opened for the first strict GlobalService. */
   #socket: Socket | null = null
   #socketError = ''
@@ -39,12 +44,12 @@ export class Strict {
   view(key: string): LeaseView {
     const { clock, writes } = this.#options
     const nowMs = clock.monotonicMs()
-    const known = this.#services.get(key) ?? { rounds: new LeaseRounds(key, this.#options), askedMs: nowMs }
+    const known = this.#services.get(key) ?? { rounds: new LeaseRounds(key, this.#options), dueMs: nowMs + SURE_MS }
     this.#services.set(key, known)
     this.#listen()
-    if (!writes()) known.askedMs = nowMs
+    if (!writes()) known.dueMs = nowMs + (known.rounds.leftMs > 0 ? HANDOVER_MS : SURE_MS)
     const { view } = known.rounds
-    const unasked = nowMs - known.askedMs >= SURE_MS ? this.#unasked() : null
+    const unasked = nowMs >= known.dueMs ? this.#unasked() : null
     return { ...view, problem: unasked ?? view.problem }
   }
 
@@ -88,7 +93,7 @@ export class Strict {
     const count = counts.get(asker) ?? 0
     if (count >= MOST_ANSWERS_PER_SERVICE || counts.size >= MOST_ASKERS) return null
     counts.set(asker, count + 1)
-    known.askedMs = nowMs
+    known.dueMs = nowMs + SURE_MS
     return permitAnswer(question, known.rounds.leftMs, this.#keys.privateKey)
   }
 
