@@ -9,6 +9,7 @@
 import { type ClientRequest, Agent as HttpAgent, request as httpRequest, type IncomingMessage } from 'node:http'
 import { Agent as HttpsAgent, request as httpsRequest } from 'node:https'
 import type { Socket } from 'node:net'
+import { readText } from '../lib/read-text.ts'
 import { failureOf, isDistrust, nameOf, refusalOf } from './answer.ts'
 import { JSON_TYPE, type KubeApi, KubeFault, type KubeRequest } from './api.ts'
 import type { KubeConfig } from './config.ts'
@@ -253,19 +254,6 @@ async function accept(request: KubeRequest, response: IncomingMessage): Promise<
   if (status >= 200 && status < 300) return response
   const body = (await readText(response, MAX_REFUSAL_BYTES)) ?? ''
   throw refusalOf(request, { status, headers, body })
-}
-
-/** Returns the whole text; null if it exceeds the limit. */
-async function readText(response: IncomingMessage, limitBytes: number): Promise<string | null> {
-  const chunks: Buffer[] = []
-  let bytes = 0
-  for await (const chunk of response) {
-    if (!Buffer.isBuffer(chunk)) throw new TypeError('a response without encoding gives buffers')
-    bytes += chunk.length
-    if (bytes > limitBytes) return null // leaving the loop closes the connection
-    chunks.push(chunk)
-  }
-  return Buffer.concat(chunks, bytes).toString()
 }
 
 function abortedBy(request: KubeRequest, why: string): KubeFault {

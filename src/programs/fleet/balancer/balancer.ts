@@ -38,9 +38,9 @@ export class Balancer implements Publisher {
   constructor(options: BalancerOptions) {
     this.#options = options
     const commandsFor = (ports: readonly BalancerPort[]) => this.#commandsFor(ports)
-    const deadlines = () =>
-      (this.#ports ?? []).flatMap((port) => deadlineCommands(port, this.#decided.get(port.service) ?? NOTHING))
-    const open = (port: ControlPort) => new Haproxy({ ...options, port, commandsFor, deadlines })
+    const deadlinesFor = (ports: readonly BalancerPort[]) =>
+      ports.flatMap((port) => deadlineCommands(port, this.#decided.get(port.service) ?? NOTHING))
+    const open = (port: ControlPort) => new Haproxy({ ...options, port, commandsFor, deadlinesFor })
     this.#fillers = new Fillers({ ...options, open, onChange: () => this.#tell() })
   }
 

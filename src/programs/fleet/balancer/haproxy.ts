@@ -3,21 +3,21 @@
  * Fills one HAProxy. It reads what HAProxy has, and sends only differences. It does so after each decision, and every second,
  * because HAProxy forgets everything when it restarts.
  */
-import { text } from 'node:stream/consumers'
+import type { Socket } from 'node:net'
 import { type BalancerPort, balancerPortsIn } from '../../../fleet/balancer-port.ts'
 import { type Clock, sleep } from '../../../lib/clock.ts'
 import { Fault } from '../../../lib/fault.ts'
 import type { Log } from '../../../lib/log.ts'
 import { supervise } from '../../../lib/supervise.ts'
-import { type ControlPort, controlFailureOf } from '../servers/control-port.ts'
+import { answerIn, controlFailureOf } from '../servers/control-port.ts'
 import type { Filler } from '../servers/fillers.ts'
 
 type HaproxyOptions = Readonly<{
-  port: ControlPort
+  port: Readonly<{ open(): Promise<Socket> }>
   /** The commands that lead from these ports to what is decided now. */
   commandsFor(ports: readonly BalancerPort[]): readonly string[]
   /** The commands that set deadlines. HAProxy's state does not show these, so they are sent with each read. */
-  deadlines(): readonly string[]
+  deadlinesFor(ports: readonly BalancerPort[]): readonly string[]
   clock: Clock
   log: Log
 }>
@@ -32,6 +32,8 @@ export class Haproxy implements Filler {
   failure = ''
   readonly #options: HaproxyOptions
   #isClosed = false
+  /** As last read. During an upgrade, the same port of another Pod may lead to another GlobalService. */
+  #ports: readonly BalancerPort[] = []
   /** Ends the pause before HAProxy is read again. */
   #wake = new AbortController()
 
@@ -76,9 +78,10 @@ export class Haproxy implements Filler {
   }
 
   async #read(): Promise<readonly BalancerPort[]> {
-    const answer = await this.#ask([...this.#options.deadlines(), 'show servers state'].join(';'))
+    const answer = await this.#ask([...this.#options.deadlinesFor(this.#ports), 'show servers state'].join(';'))
     const ports = balancerPortsIn(answer)
     if (!ports) throw new Fault({ code: 'noHaproxy' }, `it answers '${shortened(answer)}'`)
+    this.#ports = ports
     return ports
   }
 
@@ -87,7 +90,7 @@ export class Haproxy implements Filler {
     socket.setTimeout(TIMEOUT_MS, () => socket.destroy(new Error(`no answer within ${TIMEOUT_MS / 1000} s`)))
     socket.write(`${line}\n`)
     try {
-      return await text(socket)
+      return await answerIn(socket)
     } catch (thrown) {
       throw new Fault({ code: 'noHaproxy' }, controlFailureOf(thrown), thrown)
     }

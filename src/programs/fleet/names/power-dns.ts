@@ -2,11 +2,10 @@
 /** Client of the HTTP API of one PowerDNS. It keeps its connection: a handshake of TLS takes longer than a request. */
 import { Agent, request } from 'node:http'
 import { Socket } from 'node:net'
-import { text } from 'node:stream/consumers'
 import type { RecordSet } from '../../../fleet/zone.ts'
 import { Fault, reasonOf } from '../../../lib/fault.ts'
 import { fieldAt, listAt, parsedJson, textAt } from '../../../lib/unchecked.ts'
-import { type ControlPort, controlFailureOf } from '../servers/control-port.ts'
+import { answerIn, type ControlPort, controlFailureOf } from '../servers/control-port.ts'
 
 type Answer = Readonly<{ status: number; body: unknown }>
 type Method = 'GET' | 'POST' | 'PATCH'
@@ -102,7 +101,7 @@ async function send({ method, agent, path, key, body }: Sent): Promise<Answer> {
     // Some refusals are plain text.
     const answered = (answer: string) =>
       resolve({ status: response.statusCode ?? 0, body: parsedJson(answer) ?? { error: answer } })
-    text(response).then(answered, reject)
+    answerIn(response).then(answered, reject)
   })
   sent.end(body && JSON.stringify(body))
   try {

@@ -5,9 +5,12 @@ import { join } from 'node:path'
 import { connect, createSecureContext, type SecureContext, type TLSSocket } from 'node:tls'
 import { CONTROL_NAME } from '../../../lib/control-keys.ts'
 import { Fault, reasonOf } from '../../../lib/fault.ts'
+import { readText } from '../../../lib/read-text.ts'
 
 /** As in the file control.cfg of the chart. */
 export const CONTROL_PORT = 17_473
+/** Room for a zone with 100,000 records, or for 500 ports of the balancer. */
+const MOST_ANSWER_MIB = 32
 
 export class ControlPort {
   readonly #host: string
@@ -50,6 +53,13 @@ export class ControlPort {
   #refuse(thrown: unknown): never {
     throw new Fault({ code: 'noControlKeys' }, `the keys in ${this.#directory} cannot be used: ${reasonOf(thrown)}`)
   }
+}
+
+/** Reads an answer of a Pod, into which a stranger may have broken. Throws Fault if it is too long, and what the stream throws. */
+export async function answerIn(stream: AsyncIterable<unknown>): Promise<string> {
+  const answer = await readText(stream, MOST_ANSWER_MIB * 2 ** 20)
+  if (answer === null) throw new Fault({ code: 'tooLong' }, `its answer is larger than ${MOST_ANSWER_MIB} MiB`)
+  return answer
 }
 
 /** Says in words why a connection to a control port has failed. */
