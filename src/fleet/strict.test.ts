@@ -74,10 +74,13 @@ for (const [name, given, wish] of WISHES) {
   })
 }
 
-test('while the specs differ, no cluster waits for the other: each of them may put the other first', () => {
+test('while the specs differ, each cluster may put the other first, so it gives way only to one that serves', () => {
   const problems = new Map([['a', { code: 'specsDiffer', message: '' } as const]])
-  const scene = { ...situation({}), problems }
-  assert.equal(wishOf(conclude(scene), scene), 'take')
+  const scenes = [{}, { a: { traffic: 'a' } }].map((given) => ({ ...situation(given), problems }))
+  assert.deepEqual(
+    scenes.map((scene) => wishOf(conclude(scene), scene)),
+    ['take', 'leave'],
+  )
 })
 
 function waysOf(given: Case) {

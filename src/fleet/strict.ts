@@ -45,10 +45,12 @@ export function wishOf(
   })
   const ours = standings.find(({ name }) => name === self)
   if (!ours || standings.some(({ badness }) => badness < ours.badness)) return 'leave'
-  // A cluster with another spec may have another order, and wait for ours.
+  // A cluster with another spec may have another order, and wait for ours. But one that serves may not be strict yet.
+  const mayWait = (name: string) =>
+    problems.get(name)?.code === 'specsDiffer' && !said.get(name)?.serving.includes(name)
   const preferred = standings
     .slice(0, standings.indexOf(ours))
-    .filter(({ name, badness }) => badness === ours.badness && problems.get(name)?.code !== 'specsDiffer')
+    .filter(({ name, badness }) => badness === ours.badness && !mayWait(name))
   if (preferred.length === 0) return 'take'
   const isDue = (name: string) =>
     failbackMs !== 'manual' && nowMs - (memory?.fineSinceMs.get(name) ?? nowMs) >= failbackMs
