@@ -144,7 +144,7 @@ export class Allocator<One extends Applicant> {
     }
   }
 
-  /** Yields the new warnings about Services that use an address of each other, in short steps. Call `work` first. */
+  /** Yields the new warnings about Services that use the same address, in short steps. Call `work` first. */
   *notices(): Generator<Notice | null> {
     for (const key of this.#unnoticed) {
       const party = this.#partyOf(key)

@@ -69,7 +69,7 @@ test('hand-back stops at a node whose routes a router lacks, also when it is rep
 })
 
 for (const [args, says] of [
-  ['lb chart', /which values had MetalLB\?/],
+  ['lb chart', /the values for MetalLB are missing/],
   ['lb chart -f old --wait', /leave out --wait/],
   ['--within', /--within needs a whole number/],
 ] as const) {

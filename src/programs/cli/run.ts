@@ -57,10 +57,7 @@ const COMMANDS: Programs = {
     words: 'PATH...',
     flags: {
       ...NAMESPACE,
-      'lb-class': wordList({
-        help: 'loadBalancerClasses to handle, by commas, and none for no class; without it: none, and all under metallb.io/',
-        initial: [],
-      }),
+      'lb-class': SIMULATE_FLAGS['lb-class'],
       strict: toggle({ help: 'exit with status 1 for warnings, too', initial: false }),
       output: outputFlag(OUTPUT_FORMATS),
       'pod-network': wordList({ help: 'networks of the Pods, by commas, which no pool may overlap', initial: [] }),

@@ -20,6 +20,12 @@ import {
 } from './flag.ts'
 import type { Values } from './read-flags.ts'
 
+/** `--lb-class`, which `check` and `simulate` have, too. */
+export const LB_CLASS = wordList({
+  help: 'loadBalancerClasses to handle, by commas; "none" means no class; without it: no class, and all under metallb.io/',
+  initial: [],
+})
+
 const ONE_ENGINE = 'there is one built-in BGP engine and no FRR beside it'
 const NO_PROFILER = 'there is no profiler to serve'
 
@@ -63,10 +69,7 @@ const COMMON = {
 const SHARED = {
   ...COMMON,
   manifests: text({ help: 'take objects from this directory of YAML or JSON instead of a cluster', initial: '' }),
-  'lb-class': wordList({
-    help: 'loadBalancerClasses to handle, by commas, and none for no class; without it: none, and all under metallb.io/',
-    initial: [],
-  }),
+  'lb-class': LB_CLASS,
   'pprof-bind-address': text({ help: 'MetalLB’s profiler', initial: '', idle: NO_PROFILER }),
 }
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Services that count on us although their class is not ours, and Services that use an address of each other. */
+/** Services that count on us although their class is not ours, and Services that use the same address. */
 import { CLASH_CODES, Clashes } from '../../../ipam/clashes.ts'
 import { converge, withHolding } from '../../../ipam/converge.ts'
 import { Ledger } from '../../../ipam/ledger.ts'

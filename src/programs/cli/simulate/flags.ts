@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The command line of `metallb simulate`. The arguments behind `--then` belong to it, so their order matters. */
-import { choice, optionalToggle, optionalWordList, text, texts, toggle, wordList } from '../../flags/flag.ts'
+import { LB_CLASS } from '../../flags/daemon-flags.ts'
+import { choice, optionalToggle, optionalWordList, text, texts, toggle } from '../../flags/flag.ts'
 
 export const SIMULATE_FLAGS = {
   // oxlint-disable-next-line unicorn/no-thenable
@@ -25,10 +26,7 @@ export const SIMULATE_FLAGS = {
     help: 'networks in which a node has an address, such as NODE=192.0.2.0/24; without it: every one',
   }),
   namespace: text({ help: 'where metallb.io objects count', initial: 'metallb-system', env: 'METALLB_NAMESPACE' }),
-  'lb-class': wordList({
-    help: 'loadBalancerClasses to handle, by commas, and none for no class; without it: none, and all under metallb.io/',
-    initial: [],
-  }),
+  'lb-class': LB_CLASS,
   'ignore-exclude-lb': optionalToggle({
     help: 'announce also from nodes labelled exclude-from-external-load-balancers',
   }),
