@@ -43,6 +43,11 @@ const POOLS: readonly (readonly [string, readonly KubeObject[], readonly string[
     [pool('lan', ['192.0.2.0/25']), replacing(gateway, 'lan')],
     ['gateway: 192.0.2.129/32 ()', 'lan: 192.0.2.0/25 ()'],
   ],
+  [
+    'a chain',
+    [same('a'), replacing(same('b'), 'a'), replacing(same('c'), 'b')],
+    ['a:  (b,c)', 'b:  (a,c)', 'c: 192.0.2.0/24 (a,b)'],
+  ],
   ['the old pool is gone', [replacing(gateway, 'lan')], ['gateway: 192.0.2.129/32 ()']],
   ['a pool names itself', [replacing(gateway, 'gateway')], ['gateway: 192.0.2.129/32 ()']],
 ]
@@ -68,7 +73,7 @@ const REFUSED: readonly (readonly [string, readonly KubeObject[], readonly strin
     [same('a'), replacing(same('b'), 'a'), replacing(same('c'), 'a')],
     [overlaps('c')],
   ],
-  ['a chain', [same('a'), replacing(same('b'), 'a'), replacing(same('c'), 'b')], [overlaps('c')]],
+  ['a chain without its middle', [same('a'), replacing(same('c'), 'b')], [overlaps('c')]],
   [
     'an overlap below many that are permitted',
     [
@@ -158,3 +163,13 @@ for (const [name, spec, nodes, told] of PEERS) {
     assert.equal([...(model.bgpByPool.get('lan')?.[0]?.peers ?? [])].join(), told)
   })
 }
+
+test('a chain of peers: the last one has the nodes, and the routes for the first one', () => {
+  const peers = [peer('a'), replacing(peer('b'), 'a'), replacing(peer('c'), 'b')]
+  const model = modelOf(...NODES, ...peers, lan, bgp('x', { peers: ['a'] }))
+  assert.deepEqual(
+    model.peers.map(({ nodes }) => nodes.size),
+    [0, 0, 2],
+  )
+  assert.ok(model.bgpByPool.get('lan')?.[0]?.peers.has('c'))
+})

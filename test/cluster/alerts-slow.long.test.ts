@@ -37,7 +37,7 @@ class Controller {
   readonly #metrics = new Metrics()
   readonly #ledger = new Ledger([])
   readonly #scrapes: Map<string, string>[] = []
-  readonly #configuration = { ...objects.load(), updates: 0 }
+  readonly #configuration = { ...objects.load(), problemsOf: () => [], updates: 0 }
 
   constructor(addresses: string, step: keyof typeof STEPS_MS) {
     this.#step = step

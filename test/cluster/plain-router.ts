@@ -2,6 +2,7 @@
 import { decode, encode } from '../../src/bgp/codec/codec.ts'
 import { Framer } from '../../src/bgp/codec/framer.ts'
 import { INITIAL_DIALECT, type Message } from '../../src/bgp/codec/message.ts'
+import { notification } from '../../src/bgp/fsm-state.ts'
 import type { PeerAccess, PeerListener, PeerStream } from '../../src/lib/peer-sockets.ts'
 import { formatCidr } from '../../src/lib/prefix.ts'
 import { listenTcp } from '../../src/os/bgp-tcp-listen.ts'
@@ -14,6 +15,8 @@ export class PlainRouter {
   readonly routes = new Set<string>()
   /** Sessions that were agreed on so far. */
   sessions = 0
+  /** False: it answers an OPEN with capabilities by NOTIFICATION 2/4. */
+  takesCapabilities = true
   readonly #asn: number
   #listener: PeerListener | null = null
   readonly #streams = new Set<PeerStream>()
@@ -71,6 +74,8 @@ export class PlainRouter {
   }
 
   #hear(message: Message, say: (message: Message) => void): void {
+    if (message.type === 'open' && message.capabilities.length > 0 && !this.takesCapabilities)
+      return say(notification(2, 4))
     if (message.type === 'open') {
       this.sessions++
       say({ type: 'open', asn: this.#asn, holdSeconds: 90, routerId: 0x0a00_0002, capabilities: [] })

@@ -16,7 +16,7 @@ import { registerProcessMetrics } from '../../src/programs/listeners/process-met
 import { registerRingMetrics, registerSpeakerMetrics } from '../../src/programs/speaker/metrics.ts'
 
 const LARGEST = 2n ** 63n - 1n
-const configuration = { model: null, problems: [], updates: 3 }
+const configuration = { model: null, problems: [], problemsOf: () => [], updates: 3 }
 const SERVICE = 'default/we\\"b\n'
 
 const DROPS = { operation: 1, destination: 0, notAnnounced: 0, notOnInterface: 0, malformed: 0, suspended: 0 }

@@ -13,6 +13,8 @@ import { fieldAt } from '../../lab/cluster/field.ts'
 import { createNode, endpointSlice, metallb, pool, service } from '../../lab/cluster/objects.ts'
 import { type Objects, observed, observedAll } from '../../lab/cluster/observe.ts'
 import type { ClusterProgram } from '../../lab/cluster/program.ts'
+import { REFUSING_MS } from '../../src/bgp/offer.ts'
+import { limitsText } from '../../src/bgp/view.ts'
 import { ip, until } from '../lab/wire-namespace.ts'
 import { install, NODE, startPod } from './installation.ts'
 import { PlainRouter } from './plain-router.ts'
@@ -322,6 +324,22 @@ test('apply, then prune: a pool and a BGPPeer get new names, and address and ses
   await statusOf('last', 'near,rack')
   assert.deepEqual(fieldAt(await client.get(`${SERVICES}/web`), 'status', 'loadBalancer'), held)
   assert.deepEqual([tor.sessions, tor.open], [sessions, 1])
+})
+
+test('a router takes no capabilities: what another node has found out saves this one the minute', async (t) => {
+  const old = new PlainRouter(ROUTER.asn)
+  old.takesCapabilities = false
+  t.after(() => old.stop())
+  await old.listen(ROUTER.address, ROUTER.port + 2)
+  const labels = { 'metallb.io/node': 'node-9', 'metallb.io/peer': ROUTER.address }
+  const metadata = { name: 'node-9-old', namespace: 'metallb-system', labels }
+  const theirs = { apiVersion: 'metallb.io/v1beta1', kind: 'BGPSessionState', metadata }
+  await client.create(theirs)
+  const message = limitsText({ leftOut: ['IPv4', 'route refresh', '4-octet AS'], lacks: [] })
+  await client.patchStatus(theirs, { node: 'node-9', bgpPeer: 'old', bgpStatus: 'Established', message })
+  const own = await client.create(peer('old', ROUTER.address, { peerPort: ROUTER.port + 2 }))
+  await until(() => old.routes.size > 0, 'the router to hear of a route', REFUSING_MS / 2)
+  await client.delete(own)
 })
 
 test('nothing was refused to controller and speaker', () => {

@@ -46,7 +46,7 @@ function registered(daemon: DaemonName): string[] {
     registerFleetMetrics(metrics, { leads: unasked, ...readings })
     return namesOf(metrics)
   }
-  const configuration = { model: null, problems: [], updates: 3 }
+  const configuration = { model: null, problems: [], problemsOf: () => [], updates: 3 }
   registerClientMetrics(metrics, { errors: unasked, configuration })
   if (daemon === 'controller') {
     registerAllocatorMetrics(metrics, { counters: unasked, allocations: new Allocations(systemClock) })

@@ -2,7 +2,7 @@
 /** What sessions do when the world around them changes: nodes, addresses, routers on links, restarts, configurations. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { bgp, profile } from '../model/objects.ts'
+import { bgp, pool, profile } from '../model/objects.ts'
 import {
   connected,
   ETH0,
@@ -250,5 +250,31 @@ test('a configuration that becomes invalid: sessions and routes stay, and Servic
   assert.deepEqual([tor.log, tor.prefixes], [['up'], [PREFIX]])
   world.api.apply(...service('new', ['192.0.2.2']))
   await world.until(() => tor.prefixes.length === 2, 100, 'the new route is there')
+  await node.stop()
+})
+
+const listing = (announceClasses: readonly string[]) =>
+  pool('gateways', ['198.51.100.0/24', '2001:db8::/64'], { announceClasses })
+
+test('a Service of another class has routes while a pool lists the class, in both families', async () => {
+  const gateway = service('gateway', ['198.51.100.7', '2001:db8::7'], { loadBalancerClass: 'example.com/gateway' })
+  const objects = [listing([]), ...gateway]
+  const { world, node, tor } = await connected(
+    { dualStackAddressFamily: true },
+    { families: ['ipv4', 'ipv6'] },
+    { objects },
+  )
+  const routed = (...more: readonly string[]) =>
+    world.until(() => tor.prefixes.toSorted().join() === [PREFIX, ...more].join(), 1000, `routes to ${more.join()}`)
+  await world.pass(500)
+  await routed()
+  world.api.apply(listing(['example.com/gateway']))
+  await routed('198.51.100.7/32', '2001:db8::7/128')
+  world.api.apply(listing(['example.com/other']))
+  await routed()
+  world.api.apply(listing(['example.com/gateway']))
+  await routed('198.51.100.7/32', '2001:db8::7/128')
+  world.api.delete('Service', 'default', 'gateway')
+  await routed()
   await node.stop()
 })

@@ -3,22 +3,24 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { REFUSING_MS, REMEMBERED_MS } from '../../src/bgp/offer.ts'
+import { saysBareOpen } from '../../src/bgp/view.ts'
 import type { ByteStream } from '../../src/lib/sockets.ts'
 import { sessionStates } from '../../src/programs/speaker/status/session-state.ts'
 import { fourOctetAs, type Habits, IPV4, IPV6, playRouter, REFRESH, RESTART, refusing } from '../bgp/odd-router.ts'
-import { NODE, PeeringNode, PeeringWorld, THEIR_ASN, TOR, torPeer } from './peering-world.ts'
+import { type Fields, NODE, PeeringNode, PeeringWorld, THEIR_ASN, TOR, torPeer } from './peering-world.ts'
 
 /** The codes of the capabilities at each step, for a BGPPeer of both families. */
 const [ALL, LESS, BASIC, BARE] = ['1 1 2 6 64 65 73', '1 1 2 65', '1 1 65', '']
 const MODERN = [IPV4, IPV6, REFRESH, RESTART, fourOctetAs(THEIR_ASN)]
 const RESTARTING = { gracefulRestart: { enabled: true } }
+const VOUCHED = { tookBareOpen: () => Promise.resolve(true) }
 const always = (answer: string) => () => answer
 const takesNone = (answer: string): Partial<Habits> => ({
   capabilities: [],
   refuses: (capabilities) => (capabilities.length > 0 ? answer : undefined),
 })
 
-async function scene(first: Partial<Habits>, spec: object = {}) {
+async function scene(first: Partial<Habits>, spec: object = {}, fields: Fields = {}) {
   const world = new PeeringWorld(torPeer({ dualStackAddressFamily: true, ...spec }))
   const opens: string[] = []
   const streams: ByteStream[] = []
@@ -34,7 +36,7 @@ async function scene(first: Partial<Habits>, spec: object = {}) {
   await world.bgp.peers
     .host([TOR])
     .listen({ local: { address: TOR, port: 179 }, peers, onStream, onFault: assert.fail })
-  const node = await new PeeringNode(world).start()
+  const node = await new PeeringNode(world, fields).start()
   /** In steps of a second, which is faster than `until`. Resolves to the time that it took. */
   const up = async (times: number, limitMs: number): Promise<number> => {
     let ms = 0
@@ -101,9 +103,41 @@ for (const answer of ['0204', 'close']) {
       /left out IPv4, IPv6, route refresh, .*; the session lacks IPv6, which the BGPPeer asks/,
     )
     assert.equal(warnings(), 1)
+    assert.ok(saysBareOpen(message() ?? ''))
+    await node.stop()
+  })
+
+  test(`a new speaker does not wait that minute again (${answer}), and connects before it counts as ready`, async () => {
+    const { node, opens, up } = await scene(takesNone(answer), {}, VOUCHED)
+    await up(1, 9000)
+    assert.deepEqual(opens, [ALL, LESS, BASIC, BARE])
     await node.stop()
   })
 }
+
+test('what other speakers needed is not used for a router that takes more by now', async () => {
+  const { node, opens, up, message } = await scene({ refuses: refusing(2, '0200') }, {}, VOUCHED)
+  await up(1, 9000)
+  assert.deepEqual([opens, saysBareOpen(message() ?? '')], [[ALL, LESS, BASIC], false])
+  await node.stop()
+})
+
+test('a router that comes back just for the OPEN without capabilities keeps IPv6, each time', async () => {
+  const { node, router, up, warnings } = await scene({})
+  await up(1, 5000)
+  for (const times of [2, 3, 4]) {
+    const refuses = (capabilities: readonly string[]) => {
+      if (capabilities.length > 0) return 'close'
+      router.habits = {}
+      return undefined
+    }
+    router.habits = { refuses }
+    router.hangUp()
+    await up(times, 3 * REFUSING_MS)
+    assert.equal(warnings(), 0, `session ${times}`)
+  }
+  await node.stop()
+})
 
 test('what worked is kept for new sessions for a day, and no session ends to try more', async () => {
   const { world, node, router, opens, up, message, warnings } = await scene({ refuses: refusing(73, '0200') })

@@ -11,7 +11,8 @@ import { Metrics } from '../../src/lib/metrics.ts'
 import type { Link } from '../../src/lib/net.ts'
 import type { KubeObject } from '../../src/lib/object.ts'
 import { registerPeerMetrics } from '../../src/programs/speaker/routers/bgp-metrics.ts'
-import { Peering, type PeeringOptions } from '../../src/programs/speaker/routers/peering.ts'
+import { Peering } from '../../src/programs/speaker/routers/peering.ts'
+import type { PeeringOptions } from '../../src/programs/speaker/routers/peering-options.ts'
 import { Speaker } from '../../src/programs/speaker/speaker.ts'
 import { type BgpAnswer, bgpAnswerOf } from '../../src/programs/speaker/status/status-forms.ts'
 import * as objects from '../model/objects.ts'
@@ -124,7 +125,9 @@ export class PeeringWorld {
   }
 }
 
-type Fields = Partial<Pick<PeeringOptions, 'drainMs' | 'ignoreExcludeLabel' | 'isRemoved' | 'listen'>> &
+export type Fields = Partial<
+  Pick<PeeringOptions, 'drainMs' | 'ignoreExcludeLabel' | 'isRemoved' | 'listen' | 'tookBareOpen'>
+> &
   Readonly<{ links?: readonly Link[]; addresses?: readonly string[] }>
 
 /** A speaker of iris1. */

@@ -436,3 +436,36 @@ for (const [name, broken, others, expected] of UNREADABLE) {
     await controller.stop()
   })
 }
+
+test('whoever deletes the new pool while the old one is there is only warned of Services that lose their address', async () => {
+  const pools = [pool('old', '192.0.2.10-192.0.2.11'), replacing(pool('new', '192.0.2.10-192.0.2.12'), 'old')]
+  const { api, ipsOf, controller } = await rig(...pools, service('a'), naming('b', 'new'), service('c'))
+  assert.deepEqual(holdersIn(controller.view, 'new'), ['default/b', 'default/c'])
+  api.delete('IPAddressPool', 'metallb-system', 'new')
+  await controller.settled()
+  assert.deepEqual(['a', 'b'].map(ipsOf), [['192.0.2.10'], []])
+  await controller.stop()
+})
+
+const whole = (name: string) => pool(name, '192.0.2.10-192.0.2.14')
+
+for (const [first, second] of ['ab', 'ba']) {
+  test(`a chain of replacements is pruned, ${first} first: the Service keeps its address`, async () => {
+    const { api, ipsOf, controller } = await rig(whole('a'), service('first'), naming('web', 'a'))
+    const steps = [
+      () => api.delete('Service', 'default', 'first'),
+      () => api.apply(replacing(whole('b'), 'a')),
+      () => api.apply(replacing(whole('c'), 'b')),
+      () => api.apply({ ...naming('web', 'c'), status: api.objects.get('Service/default/web')?.status }),
+      () => api.delete('IPAddressPool', 'metallb-system', first ?? ''),
+      () => api.delete('IPAddressPool', 'metallb-system', second ?? ''),
+    ]
+    for (const step of steps) {
+      step()
+      await controller.settled()
+      assert.deepEqual(ipsOf('web'), ['192.0.2.11'])
+    }
+    assert.deepEqual(controller.view.configuration.problems, [])
+    await controller.stop()
+  })
+}

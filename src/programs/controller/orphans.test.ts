@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Services whose addresses are in no pool when a controller begins to lead. */
+/** Services whose addresses are in no pool when a controller begins to lead, or while a tool applies a change. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { replacing } from '../../../test/model/objects.ts'
 import { SimClock } from '../../../test/sim/clock.ts'
 import { MemoryObjects } from '../../../test/sim/memory-objects.ts'
 import { createLog } from '../../lib/log.ts'
@@ -97,4 +98,37 @@ test('a Service that wants no address any more gives it up, whatever pools there
   const { api, after } = await rig(holder('web', '192.0.2.1'))
   api.apply({ ...holder('web', '192.0.2.1'), spec: { type: 'ClusterIP', ports: [{ port: 80 }] } })
   assert.equal(await after(0), 'web ')
+})
+
+const NARROWED = pool('a', '192.0.2.1-192.0.2.3')
+const NEW = replacing(pool('new', '192.0.2.4-192.0.2.9'), 'a')
+
+/** The Service `web` as it is now, but it names this pool. */
+function naming(api: MemoryObjects, name: string): KubeObject {
+  const web = api.objects.get('Service/default/web') ?? assert.fail()
+  const annotations = { ...web.metadata.annotations, 'metallb.io/address-pool': name }
+  return { ...web, metadata: { ...web.metadata, annotations } }
+}
+
+for (const order of ['new old web', 'new web old', 'old new web', 'old web new', 'web new old', 'web old new']) {
+  test(`a split is applied in the order ${order}: the Service keeps its address all the time`, async () => {
+    const { api, after } = await rig(A, holder('web', '192.0.2.7'))
+    await after(0)
+    for (const step of order.split(' ')) {
+      api.apply(step === 'web' ? naming(api, 'new') : step === 'old' ? NARROWED : NEW)
+      assert.equal(await after(1000), 'web 192.0.2.7', step)
+    }
+    assert.equal(await after(60_000), 'web 192.0.2.7')
+  })
+}
+
+test('if no new pool comes, the Service gives up its address after 3 s, and nobody gets it before', async () => {
+  const { api, after } = await rig(pool('a', '192.0.2.7/32'), holder('web', '192.0.2.7'))
+  await after(0)
+  api.apply(naming(api, 'new'), { ...holder('next', ''), status: {} })
+  assert.equal(await after(0), 'web 192.0.2.7, next ')
+  assert.equal(await after(3000), 'web , next 192.0.2.7')
+  api.apply(NARROWED)
+  assert.equal(await after(0), 'web , next 192.0.2.7')
+  assert.equal(await after(3000), 'web , next 192.0.2.1')
 })

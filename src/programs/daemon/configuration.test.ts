@@ -15,8 +15,10 @@ import {
   profile,
   replacing,
 } from '../../../test/model/objects.ts'
+import { Metrics } from '../../lib/metrics.ts'
 import type { KubeObject } from '../../lib/object.ts'
 import { partOf } from '../../model/reach.ts'
+import { registerClientMetrics } from './client-metrics.ts'
 import { Configuration } from './configuration.ts'
 import { textOf } from './last-valid.ts'
 import { summaryOf } from './problem-log.ts'
@@ -272,5 +274,15 @@ for (const [name, wrong, expected] of CONCERNED) {
     configuration.reload()
     const concerned = [null, 'n1', 'n2'].filter((one) => summaryOf(configuration.problemsOf(one)) !== '')
     assert.equal(concerned.map((one) => one ?? 'controller').join(' '), expected)
+    const isStale = (of: object) => {
+      const metrics = new Metrics()
+      registerClientMetrics(metrics, { errors: () => 0, configuration, ...of })
+      return /config_stale_bool 1$/m.test(metrics.render())
+    }
+    assert.deepEqual(
+      ['n1', 'n2'].filter((one) => isStale({ node: one })),
+      concerned.filter(Boolean),
+    )
+    assert.ok(isStale({}), 'the controller raises the alert for each error')
   })
 }

@@ -72,8 +72,23 @@ test('of a Service of another class, only the addresses in a pool that lists the
   const ingress = ['198.51.100.1', '192.0.2.1', '203.0.113.1'].map((ip) => ({ ip }))
   const catalog = filled({ ...service('gw', { loadBalancerClass: 'other' }), status: { loadBalancer: { ingress } } })
   const knownWith = (...announceClasses: string[]) => {
-    catalog.pools = new PoolIndex([pool('a', '198.51.100.0/24'), pool('b', '192.0.2.0/24', { announceClasses })])
+    catalog.setPools(new PoolIndex([pool('a', '198.51.100.0/24'), pool('b', '192.0.2.0/24', { announceClasses })]))
     return catalog.get('default/gw')?.service.ingress
   }
   assert.deepEqual([knownWith(), knownWith('third'), knownWith('other')], [undefined, undefined, [{ ip: '192.0.2.1' }]])
+})
+
+const having = (object: KubeObject, ip: string) => ({ ...object, status: { loadBalancer: { ingress: [{ ip }] } } })
+
+test('a Service of another class is not announced at the address of one of ours, whichever comes first', () => {
+  const web = having(service('web'), 'fd00::1')
+  const gateway = having(service('gw', { loadBalancerClass: 'other' }), 'FD00:0::1')
+  const catalog = filled(gateway, web)
+  catalog.setPools(new PoolIndex([pool('a', 'fd00::/64', { announceClasses: ['other'] })]))
+  const known = () => [...catalog.keys()].filter((key) => catalog.get(key)).join()
+  assert.equal(known(), 'default/web')
+  assert.deepEqual(catalog.apply({ type: 'deleted', object: web }), ['default/web', 'default/gw'])
+  assert.equal(known(), 'default/gw')
+  assert.deepEqual(catalog.apply({ type: 'applied', object: web }), ['default/web', 'default/gw'])
+  assert.equal(known(), 'default/web')
 })

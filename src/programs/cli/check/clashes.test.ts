@@ -32,6 +32,15 @@ const CASES: readonly Case[] = [
   ['another class with an address of a pool', [lan(), holding], ['Service/gw status.loadBalancer otherClass']],
   ['the same if this pool lists the class', [lan(LISTS), holding], []],
   [
+    'a second address in a second pool that lists the class',
+    [
+      lan(LISTS),
+      pool('six', ['fd00::/64'], LISTS),
+      { ...holding, status: { loadBalancer: { ingress: [{ ip: IP }, { ip: 'fd00::5' }] } } },
+    ],
+    ['Service/gw status.loadBalancer otherClass'],
+  ],
+  [
     'a request for that address',
     [lan(LISTS), holding, service('web', { asks: IP })],
     [`Service/web ${IPS} addressInUse`],
