@@ -72,6 +72,8 @@ export type Event =
   | Readonly<{ type: 'addressLost'; address: string }>
   /** This node may have an address again: a waiting session stops waiting. */
   | Readonly<{ type: 'retry' }>
+  /** The peer has taken only an OPEN without capabilities from another speaker. */
+  | Readonly<{ type: 'vouched' }>
   /** Other intervals. All other settings are in the OPEN and need a new session. */
   | Readonly<{ type: 'configure'; intervals: Intervals }>
   | Readonly<{ type: 'connected'; id: number }>

@@ -43,6 +43,7 @@ import {
   type Step,
   send,
 } from './fsm-state.ts'
+import { afterVouching } from './offer.ts'
 import { connectRetryMs, keepaliveMs, STALE_ROUTES_MS, sendHoldMs, type TimerName } from './timing.ts'
 
 export type { Action, Call, Event, Intervals, Session, State, Step, StopReason } from './fsm-state.ts'
@@ -63,6 +64,8 @@ export function step(session: Session, event: Event): Step {
       return onAddressLost(session, event.address)
     case 'retry':
       return hurry(session)
+    case 'vouched':
+      return [{ ...session, offer: afterVouching(session.offer) }, []]
     case 'configure':
       return onConfigure(session, event.intervals)
     case 'connected':

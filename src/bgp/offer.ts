@@ -54,12 +54,21 @@ export type OpenOffer = Readonly<{
   named: readonly Feature[]
   /** What the BGPPeer asks for and the peer's own OPEN has. Only the last step leaves it out. */
   shown: readonly Feature[]
+  /** The peer has taken an OPEN with `shown`, so these are not what it refuses. */
+  isShownTaken: boolean
   /** When this offer first led to a session; null: it has not. */
   workedMs: number | null
   series: Series | null
 }>
 
-export const FULL_OFFER: OpenOffer = { step: 0, named: [], shown: [], workedMs: null, series: null }
+export const FULL_OFFER: OpenOffer = {
+  step: 0,
+  named: [],
+  shown: [],
+  isShownTaken: false,
+  workedMs: null,
+  series: null,
+}
 
 /** The features of these capabilities, in their order. */
 export function featuresOf(capabilities: readonly Capability[]): Feature[] {
@@ -129,16 +138,22 @@ function featuresIn(data: Uint8Array): Feature[] {
 
 /**
  * The offer for another attempt, if the peer's own OPEN has features that the BGPPeer asks for and that were left out on
- * a guess. Null: there are none, or this was tried before.
+ * a guess. Null: there are none, or this was tried before and has not helped.
  */
 export function afterShowing(offer: OpenOffer, missed: readonly Feature[]): OpenOffer | null {
-  const news = missed.filter((one) => !offer.named.includes(one) && !offer.shown.includes(one))
-  return news.length === 0 ? null : { ...FULL_OFFER, named: offer.named, shown: [...offer.shown, ...news] }
+  const { named, shown, isShownTaken } = offer
+  const news = missed.filter((one) => !named.includes(one) && (isShownTaken || !shown.includes(one)))
+  return news.length === 0 ? null : { ...FULL_OFFER, named, shown: [...new Set([...shown, ...news])] }
+}
+
+/** The offer once it is known that another speaker has waited REFUSING_MS for this peer, and then had a session. */
+export function afterVouching(offer: OpenOffer): OpenOffer {
+  return { ...offer, series: offer.series && { ...offer.series, sinceMs: Number.NEGATIVE_INFINITY } }
 }
 
 /** The offer after it has led to a session. */
 export function afterSuccess(offer: OpenOffer, nowMs: number): OpenOffer {
-  return { ...offer, workedMs: offer.workedMs ?? nowMs, series: null }
+  return { ...offer, isShownTaken: offer.step < BARE, workedMs: offer.workedMs ?? nowMs, series: null }
 }
 
 /** The offer for a new connection: the full one, if a smaller one has been in use for a day. */

@@ -116,6 +116,11 @@ export class BgpSession {
     this.#feed({ type: 'retry' })
   }
 
+  /** The peer has taken only an OPEN without capabilities from another speaker, so this one need not wait to try that. */
+  vouched(): void {
+    this.#feed({ type: 'vouched' })
+  }
+
   /** Applies other intervals. No connection ends. */
   configure(intervals: Intervals): void {
     this.#feed({ type: 'configure', intervals })

@@ -32,6 +32,8 @@ export type Around = Readonly<{
   isDraining(): boolean
   /** Whether a session with this restart time, opened now, may continue one of the previous process. */
   isRestarting(restartSeconds: number): boolean
+  /** Whether the peer has a session with a speaker whose OPEN had no capabilities. Never rejects. */
+  tookBareOpen?: ((peer: string) => Promise<boolean>) | undefined
   /** Called with each message of each peer, for observers. */
   onMessage?: (peer: string, ...message: Parameters<OnMessage>) => void
 }>
@@ -59,6 +61,7 @@ export class SpeakerPeer {
   /** Resolves at the end of all previous sessions. */
   #before: Promise<unknown> | null = null
   #isGone = false
+  #hasAsked = false
 
   constructor(
     setup: PeerSetup,
@@ -245,7 +248,14 @@ export class SpeakerPeer {
 
   #onFailed(why: string): void {
     if (this.#setup.reach.dial !== null) this.#around.onEvent({ type: 'failed', peer: this.name, why })
+    if (this.#session.offer.series && !this.#hasAsked) supervise('asking about a peer', this.#askOthers())
     this.#follow()
+  }
+
+  /** Only a speaker that has had no session yet asks: later it knows by itself what the peer takes. */
+  async #askOthers(): Promise<void> {
+    this.#hasAsked = true
+    if (!this.#wasUp && (await this.#around.tookBareOpen?.(this.name))) this.#session.vouched()
   }
 
   #own(local: SocketAddress | null): OwnAddresses {

@@ -46,6 +46,7 @@ export type BgpSpeakerOptions = Readonly<{
   onEvent(event: PeerEvent): void
   /** Faults of the listener, for the log. */
   onFault(fault: Error): void
+  tookBareOpen?: Around['tookBareOpen']
   /** Called with each message of each peer, for observers. */
   onMessage?: Around['onMessage']
 }>
@@ -74,6 +75,7 @@ export class BgpSpeaker {
       rib: this.#rib,
       ownAddresses,
       onEvent,
+      tookBareOpen: options.tookBareOpen,
       poke: () => this.#loop.poke(),
       isDraining: () => this.#draining,
       ...(onMessage && { onMessage }),

@@ -34,16 +34,18 @@ import type { OpenMembership } from './ring/open-membership.ts'
 import { CopiedPasswords } from './routers/copied-passwords.ts'
 import { isDaemonSetDeleted } from './routers/own-daemon-set.ts'
 import type { Peering } from './routers/peering.ts'
+import type { PeeringOptions } from './routers/peering-options.ts'
 import type { Speaker } from './speaker.ts'
 import { complain } from './status/complaint.ts'
 import { Reports } from './status/reports.ts'
+import { tookBareOpen } from './status/session-state-api.ts'
 
 /** Time limit for reading the last valid configuration, if an error leaves this node without one. */
 const RECALL_MS = 2000
 
 /** What differs between a speaker in a cluster and one on a directory of manifests. */
 export type SpeakerEnvironment = Readonly<{
-  /** Null on a directory, where `complain`, `recall`, `isRemoved` and `report` are unset. */
+  /** Null on a directory, where `complain`, `recall`, `isRemoved`, `tookBareOpen` and `report` are unset. */
   api: KubeApi | null
   /** Namespace whose metallb.io objects count. */
   namespace: string
@@ -56,6 +58,7 @@ export type SpeakerEnvironment = Readonly<{
   recall?: () => Promise<string | null>
   /** Whether no other speaker will start on this node. */
   isRemoved?: () => Promise<boolean>
+  tookBareOpen?: PeeringOptions['tookBareOpen']
   /** Connects these parts with one that writes to the API server. Start it when the speaker announces. */
   report?: (parts: Reported) => Startable
 }>
@@ -113,6 +116,7 @@ export async function openCluster(flags: SpeakerFlags, daemon: DaemonBase): Prom
     complain: (why) => supervise('reporting a file', complain(why, { ...place, node, podName, search })),
     recall: () => recall(place),
     isRemoved: () => isDaemonSetDeleted({ ...place, podName }),
+    tookBareOpen: (peer) => tookBareOpen(peer, place),
     report,
   }
 }

@@ -101,7 +101,7 @@ async function readSettings(flags: SpeakerFlags, log: Log): Promise<Settings> {
 }
 
 async function openParts(flags: SpeakerFlags, environment: Configured, log: Log): Promise<Reported> {
-  const { namespace, source, discover, recall, isRemoved, excludeInterfaces, config } = environment
+  const { namespace, source, discover, recall, isRemoved, tookBareOpen, excludeInterfaces, config } = environment
   const node = flags['node-name']
   const bgp = peeringFlags(flags)
   const repeatS = flags['gratuitous-arp-interval']
@@ -111,7 +111,7 @@ async function openParts(flags: SpeakerFlags, environment: Configured, log: Log)
   const common = { node, log, links, excludeInterfaces, drainOnCordon }
   const probesAnyPort = flags['health-check-annotation']
   const membership = config && (await openMembership({ ...common, ...opened, config, discover, probesAnyPort }))
-  const routing = await openPeering({ ...common, ...bgp, isRemoved })
+  const routing = await openPeering({ ...common, ...bgp, isRemoved, tookBareOpen })
   routing.onReadings(() => membership?.ring.say({ unheard: isUnheard([...routing.readings.peers()]) }))
   const conflicts = new Conflicts({ node, clock, log, isMember: (mac) => membership?.ring.hasMac(mac) ?? false })
   responder.onConflict((conflict) => conflicts.seen(conflict))

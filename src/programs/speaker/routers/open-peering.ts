@@ -8,7 +8,8 @@ import { openBfdReflex } from '../../../os/bfd-reflex.ts'
 import { openPeerSockets } from '../../../os/peer-sockets.ts'
 import { openRouters } from '../../../os/routers.ts'
 import type { SpeakerFlags } from '../../flags/daemon-flags.ts'
-import { Peering, type PeeringOptions } from './peering.ts'
+import { Peering } from './peering.ts'
+import type { PeeringOptions } from './peering-options.ts'
 
 /** The flags for BGP. */
 export type PeeringFlags = Pick<PeeringOptions, 'listen' | 'drainMs' | 'ignoreExcludeLabel' | 'drainOnCordon'>

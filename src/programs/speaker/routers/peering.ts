@@ -10,12 +10,8 @@ import { bgpPeerOf, type PeerEvent, type PeerSetup, whyDeaf } from '../../../bgp
 import type { PeerRoute } from '../../../bgp/rib-offers.ts'
 import { BgpSpeaker } from '../../../bgp/speaker.ts'
 import { warningOf } from '../../../bgp/view.ts'
-import type { BfdReflex } from '../../../lib/bfd-reflex.ts'
-import { type Clock, sleep, within } from '../../../lib/clock.ts'
-import { createLog, type Log } from '../../../lib/log.ts'
-import type { Links } from '../../../lib/net.ts'
-import type { PeerSockets } from '../../../lib/peer-sockets.ts'
-import type { Routers } from '../../../lib/routers.ts'
+import { sleep, within } from '../../../lib/clock.ts'
+import { createLog } from '../../../lib/log.ts'
 import type { SocketAddress } from '../../../lib/sockets.ts'
 import { supervise } from '../../../lib/supervise.ts'
 import type { Model } from '../../../model/model.ts'
@@ -32,32 +28,10 @@ import { lostAddresses, ownAddresses, routerIdOf } from './own-side.ts'
 import { PeerBfd } from './peer-bfd.ts'
 import { addressOf, isMoved, renamedPeers } from './peer-places.ts'
 import { peerSetup } from './peer-setups.ts'
+import type { PeeringOptions } from './peering-options.ts'
 import { isEstablished, type PeerReadings, perBgpPeer } from './peers-readings.ts'
 import type { Routing, SessionNews } from './routing.ts'
 import { SessionLog } from './session-log.ts'
-
-export type PeeringOptions = Readonly<{
-  node: string
-  links: Links
-  sockets: PeerSockets
-  /** Called for the first peer that is named by its interface. */
-  openRouters(): Routers
-  /** Called for the first peer with a BFD profile. */
-  openReflex(): BfdReflex
-  clock: Clock
-  /** In [0, 1), and hard to guess. */
-  random: () => number
-  log: Log
-  /** --bgp-listen; null: routers cannot connect to us. */
-  listen: SocketAddress | null
-  /** --bgp-drain-time. */
-  drainMs: number
-  ignoreExcludeLabel: boolean | null
-  /** --drain-on-cordon. */
-  drainOnCordon: boolean
-  /** Whether no other speaker will start on this node. Called when this one stops. */
-  isRemoved?: (() => Promise<boolean>) | undefined
-}>
 
 /** Time limit for routers to take what is on its way to them, when this speaker stops. */
 const TELLING_MS = 2000
@@ -102,6 +76,10 @@ export class Peering implements Routing {
       restarting: true,
       ownAddresses: (name, local) => this.#ownAddresses(name, local),
       onEvent: (event) => this.#told(event),
+      tookBareOpen: async (name) => {
+        const peer = this.#peerOf(name)
+        return peer !== undefined && (await options.tookBareOpen?.(peer)) === true
+      },
       onFault: (fault) => log.warn(fault.message, { event: 'bgpListening' }),
       onMessage: (...message) => this.#debug.message(...message),
     })
@@ -214,7 +192,7 @@ export class Peering implements Routing {
     return {
       node: this.#options.node,
       peers: () => this.#bgp.peers(),
-      configured: (name) => this.#peers.find((peer) => peer.name === bgpPeerOf(name)),
+      configured: (name) => this.#peerOf(name),
       sent: (name) => this.#bgp.sent(name),
       held: (name) => this.#bgp.held(name),
       bfd: () => this.#bfd.views(),
@@ -244,7 +222,7 @@ export class Peering implements Routing {
     const leaving = leavingOf(nodes.get(node), { ignoreExcludeLabel, drainOnCordon, daemonSetDeleted })
     const views = [...this.#bgp.peers()]
     for (const { name, session } of views) {
-      const peer = this.#peers.find((one) => one.name === bgpPeerOf(name)) ?? { gracefulRestart: null }
+      const peer = this.#peerOf(name) ?? { gracefulRestart: null }
       this.#farewells.set(name, farewellFor(peer, leaving, session))
     }
     const reason = (name: string) => this.#farewells.get(name) ?? { kind: 'drain' as const, text: '' }
@@ -337,6 +315,10 @@ export class Peering implements Routing {
     }
   }
 
+  #peerOf(session: string): Peer | undefined {
+    return this.#peers.find(({ name }) => name === bgpPeerOf(session))
+  }
+
   #routerId(peer: Peer): number {
     const { node, links } = this.#options
     if (peer.routerId) return Number(peer.routerId.bits)
@@ -349,7 +331,7 @@ export class Peering implements Routing {
   }
 
   #ownAddresses(name: string, local: SocketAddress): ReturnType<typeof ownAddresses> {
-    const peer = this.#peers.find((one) => one.name === bgpPeerOf(name))
+    const peer = this.#peerOf(name)
     if (!peer) return { ipv4: null, ipv6: null, linkLocal: null }
     return ownAddresses(peer, local.address, this.#options.links.list())
   }

@@ -1,14 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-import { isThere, type KubeApi, MERGE_PATCH } from '../../../kube/api.ts'
+import { saysBareOpen } from '../../../bgp/view.ts'
+import { isThere, type KubeApi, KubeFault, MERGE_PATCH } from '../../../kube/api.ts'
 import { BGP_SESSION_STATES, pathOf } from '../../../kube/resource.ts'
 import type { Owner } from '../../../kube/sink.ts'
 import type { Versions } from '../../../kube/versions.ts'
 import { keyOf } from '../../../lib/object.ts'
-import { textAt } from '../../../lib/unchecked.ts'
+import { listAt, textAt } from '../../../lib/unchecked.ts'
+import type { Peer } from '../../../model/peer.ts'
 import type { Pace } from './pace.ts'
 import { NODE_LABEL } from './service-status.ts'
-import type { SessionState } from './session-state.ts'
+import { labelOf, type SessionState } from './session-state.ts'
 import type { SessionStateApi } from './session-states.ts'
+
+const PEER_LABEL = 'metallb.io/peer'
 
 export type SessionStateApiOptions = Readonly<{
   api: KubeApi
@@ -27,7 +31,7 @@ export function openSessionStateApi(options: SessionStateApiOptions): SessionSta
   const { group, version, kind } = BGP_SESSION_STATES
   const create = async (name: string, { node, peer, vrf }: SessionState) => {
     const pod = owner()
-    const labels = { [NODE_LABEL]: node, 'metallb.io/peer': peer, 'metallb.io/vrf': vrf }
+    const labels = { [NODE_LABEL]: node, [PEER_LABEL]: peer, 'metallb.io/vrf': vrf }
     const metadata = { name, namespace, labels, ...(pod ? { ownerReferences: [pod] } : {}) }
     const body = { apiVersion: `${group}/${version}`, kind, metadata }
     await api.request({ method: 'POST', path: pathOf(BGP_SESSION_STATES, { namespace }), body })
@@ -48,5 +52,34 @@ export function openSessionStateApi(options: SessionStateApiOptions): SessionSta
     async delete(name) {
       await isThere(api.request({ method: 'DELETE', path: pathOf(BGP_SESSION_STATES, { namespace, name }) }))
     },
+  }
+}
+
+/** The speakers of a router all need the same OPEN, so a few of them tell enough. */
+const SOME = { limit: '20' }
+const ASKING_MS = 5000
+
+/**
+ * Whether a BGPSessionState says that this router has a session whose OPEN had no capabilities: that of another node, or
+ * that of the previous process on this one. False if the API server does not answer.
+ */
+export async function tookBareOpen(
+  peer: Peer,
+  { api, namespace }: Pick<SessionStateApiOptions, 'api' | 'namespace'>,
+): Promise<boolean> {
+  const query = { ...SOME, labelSelector: `${PEER_LABEL}=${labelOf(peer)}` }
+  try {
+    const page = await api.request({
+      method: 'GET',
+      path: pathOf(BGP_SESSION_STATES, { namespace }),
+      query,
+      timeoutMs: ASKING_MS,
+    })
+    return listAt(page, 'items').some((item) => {
+      return textAt(item, 'status', 'bgpPeer') === peer.name && saysBareOpen(textAt(item, 'status', 'message'))
+    })
+  } catch (thrown) {
+    if (thrown instanceof KubeFault) return false
+    throw thrown
   }
 }

@@ -8,6 +8,7 @@ import { bgpPeerOf, type PeerView } from '../../../bgp/peer-setup.ts'
 import { limitsText } from '../../../bgp/view.ts'
 import { formatIp, type Ip } from '../../../lib/ip.ts'
 import { textAt } from '../../../lib/unchecked.ts'
+import type { Peer } from '../../../model/peer.ts'
 import { type PeerReadings, perBgpPeer } from '../routers/peers-readings.ts'
 
 const FIELDS = ['node', 'peer', 'vrf', 'bgpStatus', 'bfdStatus', 'bgpPeer', 'message'] as const
@@ -26,7 +27,7 @@ export function sessionStates({ node, peers, configured, bfd }: PeerReadings): R
     const isUp = watched.get(view.name) === 'Up'
     const state = {
       node,
-      peer: peer.address ? dashed(peer.address) : (peer.interface ?? ''),
+      peer: labelOf(peer),
       vrf: peer.vrf ?? '',
       bgpStatus: wordOf(view),
       bfdStatus: peer.bfdProfile === null ? 'N/A' : isUp ? 'up' : 'down',
@@ -54,6 +55,11 @@ function wordOf({ session, withheld }: PeerView): string {
 function messageOf({ session, withheld }: PeerView): string {
   if (session.state === 'Established') return limitsText(session)
   return withheld?.message ?? session.lastError?.why ?? ''
+}
+
+/** The router of a BGPPeer, as the label metallb.io/peer and the field `peer` name it. */
+export function labelOf({ address, interface: link }: Pick<Peer, 'address' | 'interface'>): string {
+  return address ? dashed(address) : (link ?? '')
 }
 
 /** A label may not contain colons, nor end with one. */
