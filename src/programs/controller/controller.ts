@@ -72,7 +72,7 @@ export type ControllerView = Readonly<{
   announcers(): ReadonlyMap<string, readonly AnnouncedBy[]> | null
   configuration: Pick<
     Configuration,
-    'model' | 'problems' | 'updates' | 'held' | 'objects' | 'composedWith' | 'namespace'
+    'model' | 'problems' | 'problemsOf' | 'updates' | 'held' | 'objects' | 'composedWith' | 'namespace'
   >
   /** What the objects in the API say about pools, also while another controller leads. */
   statuses: Pick<Statuses, 'get'>

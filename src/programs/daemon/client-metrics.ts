@@ -1,18 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The metrics metallb_k8s_client_* of both daemons, with MetalLB's names: counts of the objects that they receive. */
 import type { Metrics } from '../../lib/metrics.ts'
-import type { Problem } from '../../lib/problem.ts'
-import type { Model } from '../../model/model.ts'
+import type { Configuration } from './configuration.ts'
 
 export type ClientReadings = Readonly<{
   /** Number of errors in these objects; each counts when it appears. */
   errors(): number
-  /** A Configuration. */
-  configuration: Readonly<{ model: Model | null; problems: readonly Problem[]; updates: number }>
+  configuration: Pick<Configuration, 'model' | 'problems' | 'problemsOf' | 'updates'>
+  /** The node of a speaker. Its errors are those of its ConfigurationState; a controller has all, for the alert. */
+  node?: string
 }>
 
 /** Registers them. An alert on `config_stale_bool` fires while the last valid configuration replaces a wrong one. */
-export function registerClientMetrics(metrics: Metrics, { errors, configuration }: ClientReadings): void {
+export function registerClientMetrics(metrics: Metrics, { errors, configuration, node }: ClientReadings): void {
+  const problems = () => (node === undefined ? configuration.problems : configuration.problemsOf(node))
   metrics
     .counter('metallb_k8s_client_updates_total', 'Changes of Kubernetes objects that were taken.')
     .readFrom(() => [[{}, configuration.updates]])
@@ -24,5 +25,5 @@ export function registerClientMetrics(metrics: Metrics, { errors, configuration 
     .readFrom(() => [[{}, Number(configuration.model !== null)]])
   metrics
     .gauge('metallb_k8s_client_config_stale_bool', '1 while the configuration there is has errors and is not in use.')
-    .readFrom(() => [[{}, Number(configuration.problems.some(({ severity }) => severity === 'error'))]])
+    .readFrom(() => [[{}, Number(problems().some(({ severity }) => severity === 'error'))]])
 }

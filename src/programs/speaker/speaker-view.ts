@@ -15,7 +15,7 @@ export type SpeakerView = Readonly<{
   node: string
   /** Number of errors in objects so far. */
   errors(): number
-  configuration: Pick<Configuration, 'model' | 'problems' | 'updates'>
+  configuration: Pick<Configuration, 'model' | 'problems' | 'problemsOf' | 'updates'>
   /**
    * The last decision for each Service, by its key: what is announced, or why nothing is. For BGP it has only the
    * Services that a BGPAdvertisement selects.
