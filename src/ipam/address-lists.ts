@@ -24,6 +24,11 @@ export class AddressLists {
       .find((service) => service !== except)
   }
 
+  /** All Services that have the address. */
+  all(address: string): readonly string[] {
+    return [...(this.#byAddress.get(address) ?? [])]
+  }
+
   /** Replaces the list of a Service. */
   set(service: string, addresses: readonly string[]): ListChange {
     const before = this.#byService.get(service) ?? []

@@ -169,6 +169,12 @@ export class Ledger {
     return found?.room.usersOf(found.bits) ?? []
   }
 
+  /** Whether some Service has the address in its lease. */
+  isLeased(address: string): boolean {
+    const [holder] = this.holdersOf(address)
+    return holder !== undefined
+  }
+
   /** Counters of every pool, by name. */
   counters(): PoolCounters[] {
     return this.#pools.map(({ name }) => {

@@ -11,14 +11,17 @@ export type Unserved = Readonly<{ annotation: string | null; message: string }>
 
 /** Why nobody may serve such a Service, and what helps. Null if nothing says that we should, or if a pool lists it. */
 export function whyUnserved(service: Service, { pools, poolIndex }: Model): Unserved | null {
-  if (listedPart(service, poolIndex)) return null
+  const listed = listedPart(service, poolIndex, () => false)?.ingress ?? []
   const name = service.loadBalancerClass ?? NO_CLASS
   const foreign = `this load balancer does not handle Services with ${classOf(service)}`
   for (const { ip: address } of service.ingress) {
     const ip = parseIp(address)
     const pool = ip && poolIndex.find(ip)
-    if (!pool) continue
-    const message = `${foreign}, so no speaker announces ${address} of pool ${pool.name}; add ${quote(name)} to spec.announceClasses of the pool`
+    if (!pool || listed.some((one) => one.ip === address)) continue
+    const unannounced = `no speaker announces ${address} of pool ${pool.name}`
+    const message = pool.announceClasses.includes(name)
+      ? `the addresses of a Service must be in one pool, so ${unannounced}; put both networks into one pool`
+      : `${foreign}, so ${unannounced}; add ${quote(name)} to spec.announceClasses of the pool`
     return { annotation: null, message }
   }
   const annotation = Object.keys(service.annotations).find((key) => (nameIn(key) ?? WRITTEN) !== WRITTEN)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import { type Family, otherFamily, parseIp } from '../lib/ip.ts'
+import { type Family, formatIp, otherFamily, parseIp } from '../lib/ip.ts'
 import { type KubeObject, MOST_EXTERNAL_IPS, refOf } from '../lib/object.ts'
 import type { Problem } from '../lib/problem.ts'
 import { fieldsOf } from '../lib/unchecked.ts'
@@ -145,12 +145,17 @@ export function handles(classes: readonly string[], { loadBalancerClass }: Annou
 
 /**
  * A Service that is not ours, with those of its addresses that speakers announce: the ones in the first pool that lists
- * its class in announceClasses. Null if it has none.
+ * its class in announceClasses. Null if it has none. An address that `isOurs` (canonical text) is left out: else a tenant's
+ * Gateway could make a second node answer for the address of another Service.
  */
-export function listedPart<One extends AnnouncedService>(service: One, pools: Pick<PoolIndex, 'find'>): One | null {
+export function listedPart<One extends AnnouncedService>(
+  service: One,
+  pools: Pick<PoolIndex, 'find'>,
+  isOurs: (address: string) => boolean,
+): One | null {
   const placed = service.ingress.map(({ ip: text }) => {
     const ip = parseIp(text)
-    return ip && pools.find(ip)
+    return ip && !isOurs(formatIp(ip)) ? pools.find(ip) : undefined
   })
   const listing = placed.find((pool) => pool?.announceClasses.includes(service.loadBalancerClass ?? NO_CLASS))
   return listing ? { ...service, ingress: service.ingress.filter((_, at) => placed[at] === listing) } : null

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import { isDeepStrictEqual } from 'node:util'
+import { AddressLists } from '../../ipam/address-lists.ts'
+import { formatIp, parseIp } from '../../lib/ip.ts'
 import type { KubeObject, ObjectEvent } from '../../lib/object.ts'
 import type { Problem } from '../../lib/problem.ts'
 import { type Endpoint, parseEndpointSlice } from '../../model/endpoint.ts'
@@ -21,8 +23,10 @@ const NO_SLICES: readonly Slice[] = []
  * which Services an event affects.
  */
 export class Catalog {
-  /** The pools in use. After a change, plan all `keys` again. */
-  pools = new PoolIndex([])
+  #pools = new PoolIndex([])
+  /** Only the addresses in pools that list classes: those of our Services, and those of the others. */
+  readonly #ours = new AddressLists()
+  readonly #others = new AddressLists()
   readonly #classes: readonly string[]
   /** Also those of other classes that have an address: a pool may list their class later. */
   readonly #services = new Map<string, Readonly<{ service: AnnouncedService; uid: string }>>()
@@ -37,18 +41,25 @@ export class Catalog {
     this.#classes = classes
   }
 
+  /** Sets the pools in use. Afterwards, plan all `keys` again. */
+  setPools(pools: PoolIndex): void {
+    this.#pools = pools
+    for (const key of this.#services.keys()) this.#index(key)
+  }
+
   /** Returns the keys (`namespace/name`) of the Services that must be planned again after this event. */
   apply({ type, object }: ObjectEvent): readonly string[] {
     const present = type === 'applied'
-    if (object.kind === 'Service') return [this.#takeService(object, present)]
+    if (object.kind === 'Service') return this.#takeService(object, present)
     if (object.kind === 'EndpointSlice') return this.#takeSlice(object, present)
     return []
   }
 
   get(key: string): Known | undefined {
     const found = this.#services.get(key)
+    const isOurs = (address: string) => this.#ours.first(address, key) !== undefined
     const service =
-      found && (handles(this.#classes, found.service) ? found.service : listedPart(found.service, this.pools))
+      found && (handles(this.#classes, found.service) ? found.service : listedPart(found.service, this.#pools, isOurs))
     if (!found || !service) return undefined
     const slices = this.#slices.get(key) ?? NO_SLICES
     const [first, second] = slices
@@ -65,7 +76,7 @@ export class Catalog {
     return [...this.#problems.values()].flat()
   }
 
-  #takeService(object: KubeObject, present: boolean): string {
+  #takeService(object: KubeObject, present: boolean): readonly string[] {
     const key = `${object.metadata.namespace}/${object.metadata.name}`
     this.#problems.delete(key)
     const parsed = present ? parseService(object, AS_IT_IS) : null
@@ -73,7 +84,20 @@ export class Catalog {
     else if (parsed && (handles(this.#classes, parsed.service) || parsed.service.ingress.length > 0)) {
       this.#services.set(key, { service: parsed.service, uid: object.metadata.uid ?? '' })
     } else this.#services.delete(key)
-    return key
+    return [key, ...this.#index(key)]
+  }
+
+  /** Returns the Services of other classes with an address that this Service has taken or left. */
+  #index(key: string): readonly string[] {
+    const service = this.#services.get(key)?.service
+    const listed = (service?.ingress ?? []).flatMap(({ ip: text }) => {
+      const ip = parseIp(text)
+      return ip && this.#pools.find(ip)?.announceClasses.length ? formatIp(ip) : []
+    })
+    const isOurs = service !== undefined && handles(this.#classes, service)
+    this.#others.set(key, isOurs ? [] : listed)
+    const { added, removed } = this.#ours.set(key, isOurs ? listed : [])
+    return [...added, ...removed].flatMap((address) => this.#others.all(address))
   }
 
   /** Keeps the slices of all Services, since any Service may become ours. */

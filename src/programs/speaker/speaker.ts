@@ -285,7 +285,7 @@ export class Speaker {
     const model = this.#configuration.reload()
     if (!model) return
     if (this.obstacle === null) this.#configured.resolve()
-    this.#catalog.pools = model.poolIndex
+    this.#catalog.setPools(model.poolIndex)
     this.#options.membership?.configured(model)
     this.#options.routing?.configured(model)
     this.#world = this.#worldOf(model)

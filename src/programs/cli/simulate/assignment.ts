@@ -5,7 +5,7 @@
  */
 import { Allocator, type Applicant } from '../../../ipam/allocator.ts'
 import { ALLOCATED_FROM_POOL, withHolding } from '../../../ipam/converge.ts'
-import type { PoolCounters } from '../../../ipam/ledger.ts'
+import type { Ledger, PoolCounters } from '../../../ipam/ledger.ts'
 import type { Refusal } from '../../../ipam/refusal.ts'
 import type { ServiceEvent } from '../../../ipam/review.ts'
 import { formatIp, parseIp } from '../../../lib/ip.ts'
@@ -76,7 +76,7 @@ export class Assigner {
     )
     return new Map(
       [...there].map(([key, { service }]) => {
-        const one = assigned(service, this.#drafts.get(key), model)
+        const one = assigned(service, this.#drafts.get(key), { model, ledger: this.#allocator.ledger })
         return [key, { ...one, events: [...one.events, ...(notices.get(key) ?? []).map(({ event }) => event)] }]
       }),
     )
@@ -126,13 +126,17 @@ function heldBy({ ingress, annotations }: Service): Parameters<typeof withHoldin
   return { ips: ingress.map(({ ip }) => ip), pool: annotations[ALLOCATED_FROM_POOL] ?? null }
 }
 
-function assigned(service: Service, draft: Draft | undefined, model: Model | null): Assigned {
+function assigned(
+  service: Service,
+  draft: Draft | undefined,
+  { model, ledger }: Readonly<{ model: Model | null; ledger: Ledger }>,
+): Assigned {
   const parsed = service.ingress.flatMap(({ ip }) => parseIp(ip) ?? [])
   const isWhole = parsed.length === service.ingress.length
   return {
     service,
     handled: draft !== undefined,
-    announced: draft ? service : model && listedPart(service, model.poolIndex),
+    announced: draft ? service : model && listedPart(service, model.poolIndex, (address) => ledger.isLeased(address)),
     ips: isWhole ? parsed.map(formatIp) : service.ingress.map(({ ip }) => ip),
     pool: (isWhole && parsed.length > 0 && model?.poolIndex.findAll(parsed)?.name) || null,
     refusal: draft?.refusal ?? null,

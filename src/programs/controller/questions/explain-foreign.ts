@@ -22,7 +22,7 @@ export async function explainForeign(service: Service, { view, cluster }: Source
   const common = { ...PLAIN, answer, isTrouble: clashes.length > 0, steps: clashes }
   const unserved = whyUnserved(service, model)
   if (unserved) return { ...common, answer: unserved.message, isTrouble: true, code: 'otherClass' }
-  const listed = listedPart(service, model.poolIndex)
+  const listed = listedPart(service, model.poolIndex, (address) => ledger.isLeased(address))
   const holding = listed && holdingOf(listed, model)
   if (!listed || !holding?.ok) return common
   const [known, speakers, sessions] = await Promise.all([
