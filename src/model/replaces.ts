@@ -30,7 +30,7 @@ export function replacedNames({ metadata }: KubeObject): readonly string[] {
 
 /** Which objects of one kind replace which. A name without an object has no effect: the annotation may stay for ever. */
 export class Replacements {
-  /** The names that each object replaces; objects that replace nothing are left out. */
+  /** The names that each object replaces, also by way of others; objects that replace nothing are left out. */
   readonly #older = new Map<string, ReadonlySet<string>>()
   readonly #admission: Admission | undefined
 
@@ -47,6 +47,7 @@ export class Replacements {
       report.about(object.kind, object.metadata.name).error('invalidReplaces', FIELD, flaw)
       this.#older.delete(object.metadata.name)
     }
+    for (const name of this.#older.keys()) this.#older.set(name, this.#reachedFrom(name))
     if (admission?.metallbNodes.length) this.#older.clear()
   }
 
@@ -80,12 +81,17 @@ export class Replacements {
     return `if ${name} replaces ${list(others)}, give ${name} the annotation ${REPLACES}: ${all}`
   }
 
+  /** The objects that this one replaces, those that they replace, and so on. */
+  #reachedFrom(name: string): ReadonlySet<string> {
+    const reached = new Set(this.#older.get(name))
+    for (const one of reached) for (const older of this.#older.get(one) ?? []) reached.add(older)
+    return reached
+  }
+
   #flawOf({ kind, metadata: { name, annotations } }: KubeObject): readonly string[] {
     if ((annotations[REPLACES] ?? '').length > MOST_CHARACTERS)
       return [`this list has more than ${MOST_CHARACTERS} characters; remove the names of objects that are gone`]
-    const reached = new Set(this.#older.get(name))
-    for (const one of reached) for (const older of this.#older.get(one) ?? []) reached.add(older)
-    const last = [...reached].find((one) => this.#older.get(one)?.has(name))
+    const last = [...this.#reachedFrom(name)].find((one) => this.#older.get(one)?.has(name))
     if (last === undefined) return []
     return [`${kind}s ${name} and ${last} replace each other; remove the annotation from the one that is to go`]
   }

@@ -23,6 +23,7 @@ import { summaryOf } from '../daemon/problem-log.ts'
 import { Writer } from '../daemon/writer.ts'
 import type { Allocations } from './allocations.ts'
 import type { ControllerOptions } from './controller.ts'
+import { HalfApplied } from './half-applied.ts'
 import { HeldBackEvents } from './held-back-events.ts'
 import { type Condition, desiredOf, differs, type Holding, holdingOf, writeOf, written } from './holding.ts'
 import { Orphans } from './orphans.ts'
@@ -65,6 +66,7 @@ export class Term {
   readonly #heldBack: HeldBackEvents
   readonly #orphans: Orphans | null
   readonly #rivals: Rivals | null
+  readonly #halfApplied: HalfApplied | null
   readonly #log: ServiceLog
   #ended = false
 
@@ -72,7 +74,8 @@ export class Term {
     const { services, statuses, sink, log, clock, namespace, installation } = options
     this.#options = options
     this.#log = new ServiceLog(log, clock)
-    const isHeldBack = (service: Service) => this.#rivals?.has(service.key) || this.#orphans?.has(service) || false
+    const isHeldBack = (service: Service) =>
+      this.#rivals?.has(service.key) || this.#orphans?.has(service) || this.#halfApplied?.has(service) || false
     this.#allocator = new Allocator(services, isHeldBack)
     for (const { service } of services.foreign.values()) this.#allocator.foreign(service)
     const { ledger } = this.#allocator
@@ -80,6 +83,7 @@ export class Term {
       for (const key of keys) this.touch(key)
     }
     this.#orphans = installation ? new Orphans({ ledger, installation, clock, log, release }) : null
+    this.#halfApplied = installation ? new HalfApplied({ ledger, clock, release: (key) => this.touch(key) }) : null
     this.#writer = new Writer(sink, log, clock)
     const common = { statuses, writer: this.#writer, clock, namespace }
     const wanted = () => [...this.counters().map(poolStatus), ...options.peerStatuses()]
@@ -109,6 +113,7 @@ export class Term {
 
   #forget(key: string, object: KubeObject): void {
     this.#rivals?.forget(key)
+    this.#halfApplied?.forget(key)
     this.#allocator.gone(key)
     this.#log.released(key, holdingOf(object))
     this.#options.allocations.onGone(key)
@@ -185,6 +190,7 @@ export class Term {
   drop(): void {
     this.#ended = true
     this.#orphans?.close()
+    this.#halfApplied?.close()
     this.#heldBack.close()
     this.#rivals?.close()
     this.#options.allocations.onTermEnd()
