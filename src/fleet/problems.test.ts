@@ -82,6 +82,18 @@ const OTHERS: readonly (readonly [string, Partial<OtherMember>, string, RegExp?]
     'memberMissing',
     /none/,
   ],
+  [
+    'it calls itself "this cluster", which is ours in our status',
+    { own: { code: 'noQuorum', message: 'this cluster cannot serve, and this cluster has none' } },
+    'noQuorum',
+    /^cluster b cannot serve, and cluster b has none$/,
+  ],
+  [
+    'it does not name itself',
+    { own: { code: 'memberWithoutAddress', message: 'Service default/shop does not have an address yet' } },
+    'memberWithoutAddress',
+    /^in cluster b, Service default/,
+  ],
   ['a clock one hour ahead', { clockMs: 3_600_000 }, 'clocksDiffer', /60 min ahead of ours/],
   ['a clock one hour behind', { clockMs: -3_600_000 }, 'clocksDiffer', /60 min behind ours/],
   ['a clock one minute ahead', { clockMs: 60_000 }, ''],
