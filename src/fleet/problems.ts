@@ -129,7 +129,7 @@ export function otherProblem(
   if (differences === null) {
     return { code: 'notApplied', message: `cluster ${cluster} does not have this GlobalService; apply it there, too` }
   }
-  if (own) return own
+  if (own) return { ...own, message: retold(own.message, `cluster ${cluster}`) }
   if (differences.length > 0) {
     const message = `cluster ${cluster} has another ${list(differences)} in this GlobalService; apply the same spec to all clusters`
     return { code: 'specsDiffer', message }
@@ -139,6 +139,11 @@ export function otherProblem(
   const minutes = Math.round(Math.abs(clockMs) / MOST_CLOCK_MS)
   const message = `the clock of cluster ${cluster} is ${minutes} min ${clockMs > 0 ? 'ahead of' : 'behind'} ours; set both by NTP`
   return { code: 'clocksDiffer', message }
+}
+
+/** What another cluster says of itself goes into our status, where "this cluster" is ours. */
+function retold(message: string, cluster: string): string {
+  return message.includes('this cluster') ? message.replaceAll('this cluster', cluster) : `in ${cluster}, ${message}`
 }
 
 /** The worst of several problems of one member. */
