@@ -128,3 +128,11 @@ for (const [name, args, forged, expected, printed, forbidden] of CASES) {
     }
   })
 }
+
+test('a drain after which no cluster serves has not moved anything', () => {
+  // Only the first look comes before the annotation.
+  const traffic = `'"$(grep -q annotate "\${0%/*}/asked" || echo a)"'`
+  const forged = { 'get globalservices.*message': `d/a\\t${traffic}\\t"no cluster serves"\\n` }
+  const { status, stdout } = run('sh', ['fleet', 'drain', 'a'], forged)
+  assert.deepEqual([status, stdout], [1, 'lost   d/a: no cluster serves\n'])
+})

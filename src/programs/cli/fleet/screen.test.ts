@@ -185,3 +185,24 @@ test('nobody says of a cluster that cannot be seen that it does not serve, and a
   assert.match(text, /a may still announce\n +b gets traffic with/)
   assert.match(text, /WITNESS .*\n +default\/shop: give both a witness\n/)
 })
+
+function strictScreen(...members: readonly FleetMemberDocument[]): string {
+  return fleetScreen({ ...FINE, services: [{ ...SHOP, isStrict: true, members }] }, NOW_MS, plain).text
+}
+
+test('with strict, a cluster that cannot be seen has stopped if another one serves', () => {
+  const text = strictScreen(member('a'), member('b', { ...DOWN, health: 'unknown', flaw: 'unknown' }))
+  assert.match(text, /^ +b does not serve$/m)
+})
+
+for (const [code, reserve] of [
+  ['noQuorum', 'nobody can serve default/shop'],
+  ['noSpeakerAsks', 'nobody can serve default/shop'],
+  ['quorumAtRisk', 'nobody can serve default/shop'],
+  ['clocksDiffer', 'the others have as many endpoints'],
+] as const) {
+  test(`with strict, the reserve has ${code}: ${reserve}`, () => {
+    const text = strictScreen(member('a'), member('b', { announces: false, code, problem: 'why' }))
+    assert.ok(text.includes(`without a: ${reserve}\n`), text)
+  })
+}
