@@ -89,7 +89,7 @@ function zoneIn(dns: DnsSetup, zone: string, self: string): DnsZoneDocument {
 }
 
 function serviceOf({ service, choices, status, reports, warnings }: FleetOutcome): FleetServiceDocument {
-  const { namespace, name, address, hostnames, policy } = service
+  const { namespace, name, address, hostnames, policy, isStrict } = service
   const { serving, message, problems, report, addresses } = status
   return {
     namespace,
@@ -97,6 +97,7 @@ function serviceOf({ service, choices, status, reports, warnings }: FleetOutcome
     address: address ? formatIp(address) : '',
     hostnames,
     policy,
+    isStrict,
     serving,
     message,
     warnings: warnings.map((warning) => warning.message),
@@ -111,6 +112,7 @@ function serviceOf({ service, choices, status, reports, warnings }: FleetOutcome
         announces: said !== undefined && said.rank !== null,
         addresses: address ? [] : (addresses.get(cluster) ?? []).map(formatIp),
         endpoints: said?.endpoints ?? null,
+        code: problems.get(cluster)?.code,
         problem: problems.get(cluster)?.message ?? sighting?.why ?? '',
       }
     }),

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What a running fleet controller answers under /api/v1/fleet. Times are on the wall clock. */
 import type { MemberFlaw } from '../../fleet/flaws.ts'
+import type { MemberCode } from '../../fleet/problems.ts'
 import type { MemberHealth } from '../../fleet/sighting.ts'
 
 export type FleetDocument = Readonly<{
@@ -39,6 +40,8 @@ export type FleetServiceDocument = Readonly<{
   address: string
   hostnames: readonly string[]
   policy: string
+  /** At most one cluster serves. */
+  isStrict?: boolean
   /** Clusters that clients reach. */
   serving: readonly string[]
   /** One sentence: who serves, and why not the others. */
@@ -58,6 +61,8 @@ export type FleetMemberDocument = Readonly<{
   addresses: readonly string[]
   /** Endpoints that can serve; null: the cluster cannot be reached. */
   endpoints: number | null
+  /** Of its problem, if that has one. */
+  code?: MemberCode | undefined
   /** Why it does not serve, or what is wrong with it; '': nothing. */
   problem: string
 }>

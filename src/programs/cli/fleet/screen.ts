@@ -9,6 +9,8 @@ import { count, type ScreenSection, screenWith } from '../sections.ts'
 
 /** GlobalServices without trouble that have a line. */
 const MOST_FINE = 20
+/** Problems with `strict`. A cluster that is lost takes its Lease with it, so a cluster that lacks another one cannot follow. */
+const NO_RESERVE: ReadonlySet<FleetMemberDocument['code']> = new Set(['noQuorum', 'noSpeakerAsks', 'quorumAtRisk'])
 
 /** Returns the screen. `nowMs` is from the clock of the fleet controller. */
 export function fleetScreen(document: FleetDocument, nowMs: number, layout: Layout): Printout {
@@ -53,13 +55,13 @@ function isInTrouble({ flaw, health, problem }: FleetMemberDocument): boolean {
 }
 
 /** `a serves with 3 endpoints, up for 3 d`. */
-function memberLine({ serving, address }: FleetServiceDocument, member: FleetMemberDocument, nowMs: number): string {
+function memberLine(service: FleetServiceDocument, member: FleetMemberDocument, nowMs: number): string {
+  const { serving } = service
   const { cluster, health, sinceMs, flaw, announces, addresses, endpoints, problem } = member
   const at = addresses.length === 0 ? '' : ` at ${list(addresses)}`
   const idle = isInTrouble(member) ? 'does not serve' : announces ? 'stands by' : 'does not announce'
-  const unseen = address === '' ? 'may serve' : 'may still announce'
   const reached = flaw === 'failing' || flaw === 'unknown' ? 'gets traffic' : 'serves'
-  const does = `${serving.includes(cluster) ? reached : flaw === 'unknown' ? unseen : idle}${at}`
+  const does = `${serving.includes(cluster) ? reached : flaw === 'unknown' ? unseenIn(service) : idle}${at}`
   const counted = endpoints === null ? '' : ` with ${count(endpoints, 'endpoint')}`
   const facts = [
     `${cluster} ${flaw === 'withoutEndpoints' ? 'has no endpoints' : does + counted}`,
@@ -67,6 +69,12 @@ function memberLine({ serving, address }: FleetServiceDocument, member: FleetMem
     ...(flaw === 'drained' ? ['drained'] : []),
   ]
   return `${facts.join(', ')}${problem && `: ${problem}`}`
+}
+
+/** What a cluster does that cannot be seen. Without Leases in sight, it may be their holder. */
+function unseenIn({ serving, address, isStrict }: FleetServiceDocument): string {
+  if (isStrict && serving.length > 0) return 'does not serve'
+  return address === '' ? 'may serve' : 'may still announce'
 }
 
 function clusters({ clusters: rows }: FleetDocument, nowMs: number): ScreenSection {
@@ -147,8 +155,8 @@ function leftOf({ policy, members }: FleetServiceDocument, cluster: string): num
 }
 
 /** A drained cluster serves if no other one can. */
-function canServe({ flaw, endpoints }: FleetMemberDocument): boolean {
-  return (flaw === null || flaw === 'drained') && (endpoints ?? 0) > 0
+function canServe({ flaw, endpoints, code }: FleetMemberDocument): boolean {
+  return (flaw === null || flaw === 'drained') && (endpoints ?? 0) > 0 && !NO_RESERVE.has(code)
 }
 
 function sum(members: readonly FleetMemberDocument[]): number {
