@@ -127,6 +127,15 @@ test('Leases in our name that we are not sure of count for nothing', () => {
   assert.equal(message, 'no cluster serves; a and b stand by; the Leases have no holder yet')
 })
 
+test('a holder without endpoints does not serve', () => {
+  const holders = [OURS, { ...NOBODY, first: 'a' }].map((leases) => situation({ leases, a: { endpoints: 0 } }))
+  for (const scene of holders) {
+    const { isServed, status } = conclude({ ...scene, own: { ...scene.own, endpoints: 0 } })
+    assert.deepEqual([isServed, status.serving], [false, []])
+    assert.equal(status.message, 'no cluster serves; a and b have no endpoints')
+  }
+})
+
 const FINE = { names: ['a', 'b', 'w'], failures: [], strangers: [], hasTwins: false }
 const away = (...names: string[]) => ({ failures: names.map((name) => ({ name, why: 'no answer' })) })
 const OTHER = { holder: 'a', apiServers: 'a,b,x' }
