@@ -80,7 +80,7 @@ export function conclude(scene: FleetSituation): FleetOutcome {
     ? decide({ ...view, unconfirmed: reportsIn(scene.unconfirmed, scene), before, nowMs })
     : null
   const choices = decision?.choices ?? choicesOf({ ...view, lastWords: new Map() })
-  const { route, targets, serving } = service.isStrict ? byLeases(scene) : byRanks(scene, choices, decision)
+  const { route, targets, serving } = service.isStrict ? byLeases(scene, choices) : byRanks(scene, choices, decision)
   const found = [ownProblem(service, own), scene.leases?.problem, sharedProblem(self, service, addresses)]
   const problem = isMember && worstIn(found.filter((one) => one !== null && one !== undefined))
   const problems = new Map([...(problem ? [[self, problem] as const] : []), ...scene.problems])

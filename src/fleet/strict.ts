@@ -59,7 +59,10 @@ export function wishOf(
 }
 
 /** Where the Leases lead clients. A cluster that stands by announces nothing, so it is harmless to try its address. */
-export function byLeases(scene: Pick<FleetSituation, 'self' | 'members' | 'said' | 'addresses' | 'leases'>): Ways {
+export function byLeases(
+  scene: Pick<FleetSituation, 'self' | 'members' | 'said' | 'addresses' | 'leases'>,
+  choices: FleetOutcome['choices'],
+): Ways {
   const { self, members, addresses, leases } = scene
   const holder = holderOf(scene)
   const untilSeconds = Math.floor((leases?.sureUntilWallMs ?? 0) / 1000)
@@ -70,7 +73,7 @@ export function byLeases(scene: Pick<FleetSituation, 'self' | 'members' | 'said'
   return {
     route: holder === self ? { announces: true, rank: null } : { announces: false },
     targets: targets.filter(({ ips }) => ips.length > 0).toSorted((a, b) => Number(b.isServing) - Number(a.isServing)),
-    serving: members.filter((cluster) => cluster === holder),
+    serving: choices.flatMap(({ name, flaw }) => (name === holder && flaw !== 'withoutEndpoints' ? name : [])),
   }
 }
 

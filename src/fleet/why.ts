@@ -57,7 +57,8 @@ export function whyServing(
   const others = clauses.values().map(({ clause: [one, several], clusters }) => {
     return `${list(clusters)} ${clusters.length === 1 ? one : several}`
   })
-  const leases = service.isStrict && reached.length === 0 ? ['the Leases have no holder yet'] : []
+  const isAwaited = reached.length === 0 && members.some(({ flaw }) => flaw !== 'withoutEndpoints')
+  const leases = service.isStrict && isAwaited ? ['the Leases have no holder yet'] : []
   return [names, ...others, ...leases].join('; ')
 }
 
