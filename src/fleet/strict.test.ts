@@ -116,6 +116,12 @@ test('the other cluster announces nothing, and leads to the holder', () => {
   })
 })
 
+test('the preferred cluster comes back, and does not begin beside one from which strict was removed in an emergency', () => {
+  const problems = new Map([['a', { code: 'specsDiffer', message: '' } as const]])
+  const scene = { ...situation({ a: { traffic: 'a' }, failback: 'manual' }), members: ['b', 'a'], problems }
+  assert.equal(wishOf(conclude(scene), scene), 'keep')
+})
+
 test('a cluster that cannot see the Leases leads to the member that says it serves', () => {
   const { announces, message, name } = waysOf({ a: { traffic: 'a' } })
   assert.deepEqual([announces, message, name], [false, 'a serves; b stands by', '192.0.2.1'])
