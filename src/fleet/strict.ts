@@ -45,12 +45,12 @@ export function wishOf(
   })
   const ours = standings.find(({ name }) => name === self)
   if (!ours || standings.some(({ badness }) => badness < ours.badness)) return 'leave'
-  // A cluster with another spec may have another order, and wait for ours. But one that serves may not be strict yet.
-  const mayWait = (name: string) =>
-    problems.get(name)?.code === 'specsDiffer' && !said.get(name)?.serving.includes(name)
-  const preferred = standings
-    .slice(0, standings.indexOf(ours))
-    .filter(({ name, badness }) => badness === ours.badness && !mayWait(name))
+  // A cluster with another spec may have another order, and wait for ours. But one that serves may not be strict.
+  const comesFirst = (name: string, place: number) =>
+    problems.get(name)?.code === 'specsDiffer'
+      ? said.get(name)?.serving.includes(name)
+      : place < standings.indexOf(ours)
+  const preferred = standings.filter(({ name, badness }, place) => badness === ours.badness && comesFirst(name, place))
   if (preferred.length === 0) return 'take'
   const isDue = (name: string) =>
     failbackMs !== 'manual' && nowMs - (memory?.fineSinceMs.get(name) ?? nowMs) >= failbackMs
