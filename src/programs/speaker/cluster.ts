@@ -25,6 +25,7 @@ import { configurationIn, type OpenApi, openApi } from '../daemon/open-api.ts'
 import { findOwnPod } from '../daemon/own-pod.ts'
 import type { SpeakerFlags } from '../flags/daemon-flags.ts'
 import type { Conflicts } from './layer2/conflicts.ts'
+import type { Stations } from './look/stations.ts'
 import { lookAtNode } from './node/look-at-node.ts'
 import { NodeCheck } from './node/node-check.ts'
 import { LastState } from './restart/last-state.ts'
@@ -69,6 +70,8 @@ export type Reported = Readonly<{
   membership: OpenMembership | null
   routing: Peering
   conflicts: Conflicts
+  /** Asks the links who has an address. */
+  stations: Stations
   links: Links
   excludeInterfaces: readonly NamePattern[]
 }>

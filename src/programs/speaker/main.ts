@@ -14,6 +14,7 @@ import { speakerDocuments } from './documents.ts'
 import { Conflicts } from './layer2/conflicts.ts'
 import { readExcludedInterfaces } from './layer2/exclude-interfaces.ts'
 import { openResponder } from './layer2/open-responder.ts'
+import { openStations } from './look/open-stations.ts'
 import { registerRingMetrics, registerSpeakerMetrics } from './metrics.ts'
 import { openPermits } from './permits.ts'
 import { nodeDiscovery } from './ring/discovery.ts'
@@ -131,7 +132,8 @@ async function openParts(flags: SpeakerFlags, environment: Configured, log: Log)
     ignoreExcludeLabel,
     drainOnCordon,
   })
-  return { speaker, membership, routing, conflicts, links, excludeInterfaces }
+  const { stations } = openStations({ ...common, view: speaker.view, membership })
+  return { speaker, membership, routing, conflicts, stations, links, excludeInterfaces }
 }
 
 /**

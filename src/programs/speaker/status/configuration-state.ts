@@ -23,7 +23,8 @@ export class ConfigurationState {
   readonly #options: ConfigurationStateOptions
   readonly #name: string
   #summary: string | null = null
-  #findings: readonly Finding[] = []
+  /** By topic. */
+  readonly #findings = new Map<string, readonly Finding[]>()
   #drained = ''
   /** The status that the object has, or is about to have. */
   #told: Fields | null = null
@@ -50,9 +51,9 @@ export class ConfigurationState {
     this.#put()
   }
 
-  /** Takes all that is wrong with the node, one finding of each code. */
-  found(findings: readonly Finding[]): void {
-    this.#findings = findings
+  /** Takes all that is wrong with the node, one finding of each code. Other parts name a `topic` of their own. */
+  found(findings: readonly Finding[], topic = 'node'): void {
+    this.#findings.set(topic, findings)
     this.#put()
   }
 
@@ -73,10 +74,11 @@ export class ConfigurationState {
     if (!this.#begun || this.#summary === null) return
     const isDrained = this.#drained !== ''
     const drained = { code: 'nodeDrained', severity: 'warning', message: this.#drained, fix: '' } as const
+    const findings = [...this.#findings.values()].flat()
     const status = nextConfigurationState({
       type: 'configReconcilerValid',
       summary: this.#summary,
-      findings: isDrained ? [...this.#findings, drained] : this.#findings,
+      findings: isDrained ? [...findings, drained] : findings,
       said: this.#told,
       wallMs: clock.wallMs(),
     })

@@ -6,6 +6,8 @@ export type PaceOptions = Readonly<{
   node: string
   /** Nodes with a live speaker, which share the rate. */
   ring(): ReadonlySet<string>
+  /** Turns of all speakers together; without it, those for writes. */
+  perSecond?: number
   /** Resolves when the receiver can be reached. Without it, it always can. */
   reachable?(): Promise<void>
   /** Resolves when nothing more urgent is left to do. Without it, nothing is. */
@@ -14,7 +16,6 @@ export type PaceOptions = Readonly<{
 
 /** More urgent work that takes longer may never end, and the reports about it would be missed. */
 const PATIENCE_MS = 5000
-const SLOT_MS = 1000 / WRITES_PER_SECOND
 
 /**
  * Limits how often the speakers of a cluster write, all together, and lets more urgent work go first for up to 5 s.
@@ -47,14 +48,15 @@ export class Pace {
   }
 
   async #slot(): Promise<void> {
-    const { node, ring } = this.#options
+    const { node, ring, perSecond = WRITES_PER_SECOND } = this.#options
+    const slotMs = 1000 / perSecond
     const nodes = ring()
     let place = 0
     for (const name of nodes) if (name < node) place++
-    const roundMs = Math.max(1, nodes.size) * SLOT_MS
+    const roundMs = Math.max(1, nodes.size) * slotMs
     const nowMs = this.#clock.monotonicMs()
-    const earliestMs = Math.max(nowMs, this.#lastMs + SLOT_MS / 2) // later than that is the next slot's
-    const inRoundMs = (this.#clock.wallMs() - nowMs + earliestMs - place * SLOT_MS) % roundMs
+    const earliestMs = Math.max(nowMs, this.#lastMs + slotMs / 2) // later than that is the next slot's
+    const inRoundMs = (this.#clock.wallMs() - nowMs + earliestMs - place * slotMs) % roundMs
     this.#lastMs = inRoundMs === 0 ? earliestMs : earliestMs + roundMs - inRoundMs
     if (this.#lastMs > nowMs) await sleep(this.#clock, this.#lastMs - nowMs)
   }

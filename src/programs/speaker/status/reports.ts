@@ -193,9 +193,9 @@ export class Reports {
     this.#state.begin()
   }
 
-  /** Takes all that is wrong with this node, one finding of each code. */
-  found(findings: readonly Finding[]): void {
-    this.#state.found(findings)
+  /** Takes all that is wrong with this node, one finding of each code. Other parts name a `topic` of their own. */
+  found(findings: readonly Finding[], topic?: string): void {
+    this.#state.found(findings, topic)
   }
 
   /** Writes an Event about an object, when there is time. */

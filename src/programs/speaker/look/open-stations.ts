@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+import { systemClock as clock } from '../../../lib/clock.ts'
+import { openAnswerPort } from '../../../os/answer-port.ts'
+import type { OpenMembership } from '../ring/open-membership.ts'
+import { decodeMetadata } from '../ring/ring-metadata.ts'
+import { isLive } from '../ring/ring-search.ts'
+import type { SpeakerView } from '../speaker-view.ts'
+import { Questions, type QuestionsOptions } from './questions.ts'
+import { Stations } from './stations.ts'
+
+type AskingPlace = Pick<QuestionsOptions, 'links' | 'excludeInterfaces' | 'log'> &
+  Partial<Pick<QuestionsOptions, 'clock' | 'openPort'>> &
+  Readonly<{ view: SpeakerView; membership: OpenMembership | null }>
+
+/** Builds what asks the links; without `clock` and `openPort`, those of this machine. No socket is opened yet. */
+export function openStations({ view, membership, ...place }: AskingPlace) {
+  const { node } = view
+  const around = { clock, openPort: openAnswerPort, ...place, node }
+  const questions = new Questions({ ...around, ring: () => view.members() })
+  const told = () => {
+    const members = membership?.ring.members().filter(isLive) ?? []
+    return new Map(members.map(({ name, meta }) => [name, decodeMetadata(meta)?.macs ?? []]))
+  }
+  const nodes = () => view.configuration.model?.nodes ?? new Map()
+  return { questions, stations: new Stations({ ...around, questions, nodes, told }) }
+}

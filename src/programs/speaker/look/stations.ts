@@ -1,0 +1,171 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Who answers for an address: one of our Nodes, a stranger, or a machine that answers for many and so counts for nothing. */
+import { type Clock, sleep } from '../../../lib/clock.ts'
+import { formatIp, type Ip, parseIp } from '../../../lib/ip.ts'
+import { type Link, networksOf } from '../../../lib/net.ts'
+import { remember } from '../../../lib/remember.ts'
+import type { Node } from '../../../model/node.ts'
+import { onLink } from '../routers/own-side.ts'
+import type { Questions } from './questions.ts'
+
+export type StationsOptions = Readonly<{
+  node: string
+  questions: Pick<Questions, 'ask' | 'links'>
+  nodes(): ReadonlyMap<string, Pick<Node, 'name' | 'addresses'>>
+  /** By node, the MAC addresses that the live speakers of our ring tell. MetalLB's speakers tell none. */
+  told(): ReadonlyMap<string, readonly string[]>
+  clock: Clock
+}>
+
+/** Who has answered one question: names of other Nodes, and MAC addresses of other machines. Both are sorted. */
+export type Answerers = Readonly<{ nodes: readonly string[]; strangers: readonly string[] }>
+
+/** A machine that answers for many addresses. `link`: name of our interface. */
+export type ArpProxy = Readonly<{ mac: string; link: string }>
+
+/** A MAC address that no speaker has told. `nodes`: those for whose addresses it answers; `ips`: other addresses. */
+type Station = { nodes: Set<string>; ips: Map<string, number>; link: string; soughtMs: number }
+
+/** A stranger that answers for this many addresses is a router with proxy ARP, or an attacker. */
+export const MANY_ADDRESSES = 4
+/** What looks wrong is asked this often in all, with this pause: a fail-over is over by then. */
+const TIMES = 3
+const PAUSE_MS = 1000
+/** After this time, the Nodes are asked again whose a MAC address is. */
+const KNOWN_MS = 300_000
+/** An answer counts towards MANY_ADDRESSES for this time, which is longer than a round of 2,000 addresses. */
+const COUNTS_MS = 900_000
+const MOST_STATIONS = 1024
+
+export class Stations {
+  readonly #options: StationsOptions
+  readonly #stations = new Map<string, Station>()
+  /** By the index of the link: the search among the Nodes that is under way. */
+  readonly #searches = new Map<number, Promise<void>>()
+
+  constructor(options: StationsOptions) {
+    this.#options = options
+  }
+
+  /** The link of this node whose network contains the address (canonical text); null if there is none. */
+  linkTo(ip: string): Link | null {
+    const parsed = parseIp(ip)
+    return (parsed && onLink(parsed, this.#options.questions.links)?.link) ?? null
+  }
+
+  /** Asks once for the address. If an unknown MAC address answers, asks for the addresses of the Nodes, too. */
+  async whoHas(ip: string, link: Link): Promise<Answerers> {
+    const { questions, clock } = this.#options
+    const macs = [...(await questions.ask(ip, link))].toSorted()
+    const nowMs = clock.monotonicMs()
+    const untold = macs.filter((mac) => this.#toldBy(mac) === null).map((mac) => this.#stationOf(mac, link))
+    for (const { ips } of untold) remember(ips, { key: ip, value: nowMs, most: MANY_ADDRESSES })
+    const unknown = untold.filter(({ soughtMs }) => nowMs - soughtMs >= KNOWN_MS)
+    if (unknown.length > 0) await this.#search(link)
+    for (const station of unknown) station.soughtMs = nowMs
+    const nodes = new Set(macs.flatMap((mac) => this.#nodeOf(mac) ?? []))
+    return { nodes: [...nodes].toSorted(), strangers: macs.filter((mac) => !this.isNoStranger(mac)) }
+  }
+
+  /** Asks for the address, and twice more while `looksWrong` says so. Resolves with the last answers. */
+  async confirmed(ip: string, link: Link, looksWrong: (heard: Answerers) => boolean): Promise<Answerers> {
+    let heard = await this.whoHas(ip, link)
+    for (let asked = 1; asked < TIMES && looksWrong(heard); asked++) {
+      await sleep(this.#options.clock, PAUSE_MS)
+      heard = await this.whoHas(ip, link)
+    }
+    return heard
+  }
+
+  /**
+   * The MAC address of a stranger that has answered for the address three times; null if there is none. Ask for several
+   * addresses at the same time, so that a router with proxy ARP is known before the first result.
+   */
+  async strangerAt(ip: string, link: Link): Promise<string | null> {
+    return (await this.confirmed(ip, link, ({ strangers }) => strangers.length > 0)).strangers[0] ?? null
+  }
+
+  /** Whether a Node answers for its own address on this link; for one of this family, if it has one. */
+  async hears(node: string, link: Link, family: Ip['family']): Promise<boolean> {
+    const addresses = this.#options.nodes().get(node)?.addresses ?? []
+    const address = addresses.find((one) => one.family === family) ?? addresses[0]
+    const macs = address ? await this.#askFor(node, address, link) : []
+    return macs.some((mac) => this.#nodeOf(mac) === node)
+  }
+
+  /** Whether a MAC address is known as that of a Node, or of a machine whose answers count for nothing. */
+  isNoStranger(mac: string): boolean {
+    const station = this.#stations.get(mac)
+    return this.#nodeOf(mac) !== null || (station !== undefined && this.#isProxy(station))
+  }
+
+  /** The machines that have lately answered for many addresses. */
+  proxies(): readonly ArpProxy[] {
+    const found = [...this.#stations].filter(([mac, one]) => this.#isProxy(one) && this.#nodeOf(mac) === null)
+    return found.map(([mac, { link }]) => ({ mac, link })).toSorted((a, b) => (a.mac < b.mac ? -1 : 1))
+  }
+
+  #isProxy({ nodes, ips }: Station): boolean {
+    const nowMs = this.#options.clock.monotonicMs()
+    return [...ips.values()].filter((atMs) => nowMs - atMs < COUNTS_MS).length + nodes.size >= MANY_ADDRESSES
+  }
+
+  /** A machine that answers for two Nodes, or for this one, is none of them. */
+  #nodeOf(mac: string): string | null {
+    const [first = null, second] = this.#stations.get(mac)?.nodes ?? []
+    return this.#toldBy(mac) ?? (second === undefined && first !== this.#options.node ? first : null)
+  }
+
+  #toldBy(mac: string): string | null {
+    for (const [node, macs] of this.#options.told()) if (macs.includes(mac)) return node
+    return null
+  }
+
+  #stationOf(mac: string, { name }: Link): Station {
+    const fresh = { nodes: new Set<string>(), ips: new Map(), link: name, soughtMs: Number.NEGATIVE_INFINITY }
+    const value = this.#stations.get(mac) ?? fresh
+    remember(this.#stations, { key: mac, value, most: MOST_STATIONS })
+    return value
+  }
+
+  #search(link: Link): Promise<void> {
+    const search =
+      this.#searches.get(link.index) ?? this.#askNodes(link).finally(() => this.#searches.delete(link.index))
+    this.#searches.set(link.index, search)
+    return search
+  }
+
+  /**
+   * Asks for this Node, and for those whose speakers tell no MAC addresses. A router may answer for a Node of another
+   * network, so such Nodes are left out, unless this node is in no network either.
+   */
+  async #askNodes(link: Link): Promise<void> {
+    const { node, nodes, told, questions } = this.#options
+    const isNear = (address: Ip) =>
+      onLink(
+        address,
+        questions.links.filter((one) => networksOf([one]).length > 0),
+      ) !== null
+    const isNowhere = !nodes().get(node)?.addresses.some(isNear)
+    const known = told()
+    for (const { name, addresses } of nodes().values()) {
+      const address = isNowhere ? addresses[0] : addresses.find(isNear)
+      if (address && (name === node || !known.get(name)?.length)) await this.#askFor(name, address, link)
+    }
+  }
+
+  async #askFor(node: string, address: Ip, link: Link): Promise<readonly string[]> {
+    const macs = [...(await this.#options.questions.ask(formatIp(address), link))]
+    // The address of a Node may have gone to another machine, and the Node may have gone.
+    const all = this.#options.nodes()
+    for (const [mac, { nodes }] of this.#stations) {
+      if (macs.length > 0 && !macs.includes(mac)) nodes.delete(node)
+      for (const name of nodes) if (!all.has(name)) nodes.delete(name)
+    }
+    for (const mac of macs) {
+      const { nodes } = this.#stationOf(mac, link)
+      if (nodes.size < MANY_ADDRESSES) nodes.add(node)
+    }
+    return macs
+  }
+}
