@@ -40,6 +40,7 @@ function everything(): string {
     leaders: () => [],
     reportsBgp: () => false,
     otherSender: () => null,
+    duties: () => [],
     members: () => new Set(),
     conflicts: { active: () => [], counts: () => [['192.0.2.1', 1]] },
     decisions: () => [[SERVICE, { text: '', ips: ['192.0.2.1'], why: {} }]],

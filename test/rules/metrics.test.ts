@@ -14,7 +14,7 @@ import { registerClientMetrics } from '../../src/programs/daemon/client-metrics.
 import type { DaemonName } from '../../src/programs/daemon/daemon.ts'
 import { registerFleetMetrics } from '../../src/programs/fleet/metrics.ts'
 import { registerProcessMetrics } from '../../src/programs/listeners/process-metrics.ts'
-import { registerRingMetrics, registerSpeakerMetrics } from '../../src/programs/speaker/metrics.ts'
+import { registerLookMetrics, registerRingMetrics, registerSpeakerMetrics } from '../../src/programs/speaker/metrics.ts'
 import { registerPeerMetrics } from '../../src/programs/speaker/routers/bgp-metrics.ts'
 import { files, read } from './tree.ts'
 
@@ -61,9 +61,11 @@ function registered(daemon: DaemonName): string[] {
       counters: unasked,
       reportsBgp: unasked,
       otherSender: unasked,
+      duties: unasked,
     }
     const conflicts = { active: unasked, counts: unasked }
     registerSpeakerMetrics(metrics, { node: '', configuration, conflicts, ...readings })
+    registerLookMetrics(metrics, { report: unasked })
     registerRingMetrics(metrics, '', { members: unasked, absent: unasked })
     const peers = { node: '', peers: unasked, configured: unasked, sent: unasked, held: unasked, bfd: unasked }
     registerPeerMetrics(metrics, peers)

@@ -15,6 +15,10 @@ export const NODE_CODES = {
   noCarrier: 'warning',
   poolOutsideNetworks: 'warning',
   poolInsideNetwork: 'warning',
+  otherNodeAnswers: 'error',
+  addressDark: 'error',
+  addressConflict: 'error',
+  proxyArp: 'warning',
 } as const satisfies Record<string, Finding['severity']>
 
 export type NodeCode = keyof typeof NODE_CODES

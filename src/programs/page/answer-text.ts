@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The panel about what is selected: the document `explain`, or the whole cluster. */
 import type { ExplainDocument, ExplainStep, Fact } from '../controller/questions/explain-document.ts'
-import type { ServiceRow, StatusDocument } from '../controller/questions/status-document.ts'
+import { lookText, type ServiceRow, type StatusDocument } from '../controller/questions/status-document.ts'
 import { type Child, element, faint } from './elements.ts'
 import { timeText } from './move-list.ts'
 import { serviceList } from './service-list.ts'
@@ -56,6 +56,7 @@ export function aboutCluster({
   heldBack,
   warnings,
   conflicts,
+  look,
   globalServices,
   configured,
   leader,
@@ -78,6 +79,12 @@ export function aboutCluster({
       : [element('p', { class: 'verdict bad' }, 'There are no valid pools, so no Service gets an address.')]),
     ...held,
     ...(disputes.length > 0 ? stepText({ title: 'Conflicts', facts: disputes }) : []),
+    ...(look
+      ? stepText({
+          title: 'Layer 2',
+          facts: [lookText(look), ...look.warnings].map((text) => ({ holds: null, about: '', text })),
+        })
+      : []),
     ...problemFacts('Warnings', warnings),
     ...(sharing.length > 0 ? stepText({ title: 'Shared by clusters', facts: sharing }) : []),
     faint('Select a Service, an address, a pool, a router or a node to see why it is as it is.'),

@@ -74,8 +74,8 @@ function drawAnswer(now: StatusDocument, { kind, name }: Selection): void {
   redraw(placeOf('answer-text'), [kind, name, data], content)
 }
 
-function aboutAll({ heldBack, warnings, conflicts, leader, configured }: StatusDocument): unknown {
-  return { heldBack, warnings, conflicts, leader, configured }
+function aboutAll({ heldBack, warnings, conflicts, look: heard, leader, configured }: StatusDocument): unknown {
+  return { heldBack, warnings, conflicts, heard, leader, configured }
 }
 
 function aboutFile(message: string | undefined): string {

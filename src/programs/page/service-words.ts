@@ -8,6 +8,7 @@ export type PageTone = 'bad' | 'warn' | 'quiet' | 'fine'
 export const STATES: Readonly<Record<ServiceState, Readonly<{ word: string; mark: string; tone: PageTone }>>> = {
   pending: { word: 'no address', mark: '✕', tone: 'bad' },
   silent: { word: 'not announced', mark: '✕', tone: 'bad' },
+  disputed: { word: 'others answer for it', mark: '✕', tone: 'bad' },
   elsewhere: { word: 'served by other clusters', mark: '○', tone: 'quiet' },
   refused: { word: 'change refused', mark: '!', tone: 'warn' },
   assigned: { word: 'has an address', mark: '○', tone: 'quiet' },

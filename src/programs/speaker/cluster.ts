@@ -21,10 +21,12 @@ import type { DaemonBase, Startable } from '../daemon/daemon.ts'
 import { Installation } from '../daemon/installation.ts'
 import { type Place, readKept } from '../daemon/kept-configuration.ts'
 import { LastingSource } from '../daemon/lasting-source.ts'
+import { findingsOf } from '../daemon/look-report.ts'
 import { configurationIn, type OpenApi, openApi } from '../daemon/open-api.ts'
 import { findOwnPod } from '../daemon/own-pod.ts'
 import type { SpeakerFlags } from '../flags/daemon-flags.ts'
 import type { Conflicts } from './layer2/conflicts.ts'
+import type { SecondLook } from './look/second-look.ts'
 import type { Stations } from './look/stations.ts'
 import { lookAtNode } from './node/look-at-node.ts'
 import { NodeCheck } from './node/node-check.ts'
@@ -72,6 +74,7 @@ export type Reported = Readonly<{
   conflicts: Conflicts
   /** Asks the links who has an address. */
   stations: Stations
+  look: SecondLook
   links: Links
   excludeInterfaces: readonly NamePattern[]
 }>
@@ -146,6 +149,10 @@ function openReports(parts: Reported, { kube, flags, ...place }: Told): Reports 
   membership?.onEvent((event) => reports.event(event))
   membership?.onChange(() => reports.othersChanged())
   conflicts.onEvent((event) => reports.event(event))
+  parts.look.listen({
+    report: (report) => reports.found(findingsOf(report), 'look'),
+    event: (one) => reports.event(one),
+  })
   routing.onReadings(() => reports.sessionsChanged())
   return reports
 }

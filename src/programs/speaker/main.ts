@@ -5,6 +5,7 @@ import { bootMs, systemClock as clock } from '../../lib/clock.ts'
 import { Fault } from '../../lib/fault.ts'
 import type { Log } from '../../lib/log.ts'
 import { supervise } from '../../lib/supervise.ts'
+import { macOf } from '../../os/kernel-readings.ts'
 import { registerClientMetrics } from '../daemon/client-metrics.ts'
 import { type DaemonBase, DEFAULT_NAMESPACE, openDaemon, runUntilStopped, type Startable } from '../daemon/daemon.ts'
 import { whenUsable } from '../daemon/usable-files.ts'
@@ -14,8 +15,9 @@ import { speakerDocuments } from './documents.ts'
 import { Conflicts } from './layer2/conflicts.ts'
 import { readExcludedInterfaces } from './layer2/exclude-interfaces.ts'
 import { openResponder } from './layer2/open-responder.ts'
+import { openLook } from './look/open-look.ts'
 import { openStations } from './look/open-stations.ts'
-import { registerRingMetrics, registerSpeakerMetrics } from './metrics.ts'
+import { registerLookMetrics, registerRingMetrics, registerSpeakerMetrics } from './metrics.ts'
 import { openPermits } from './permits.ts'
 import { nodeDiscovery } from './ring/discovery.ts'
 import { membersDocument } from './ring/members-document.ts'
@@ -41,7 +43,7 @@ export async function main(flags: SpeakerFlags, warnings: readonly string[]): Pr
     const parts = await openParts(flags, { ...environment, ...settings }, log)
     const reporting = environment.report?.(parts)
     show(parts, environment, daemon)
-    await runUntilStopped(daemon, announcing(parts.speaker, reporting, daemon))
+    await runUntilStopped(daemon, announcing(parts, reporting, daemon))
   }
   environment?.api?.close()
   await daemon.close()
@@ -57,6 +59,7 @@ function show(parts: Reported, { api }: SpeakerEnvironment, { readiness, metrics
   const { readings: peers, orders } = routing
   registerSpeakerMetrics(metrics, view)
   if (membership) registerRingMetrics(metrics, view.node, membership.ring)
+  registerLookMetrics(metrics, parts.look)
   registerClientMetrics(metrics, view)
   registerPeerMetrics(metrics, peers)
   const documents = speakerDocuments({ view, history, members: () => membersDocument(view, membership), peers })
@@ -64,11 +67,16 @@ function show(parts: Reported, { api }: SpeakerEnvironment, { readiness, metrics
 }
 
 /** Announces, and withdraws at the end. The stop may come while the start waits for the API server. */
-function announcing(speaker: Speaker, reporting: Startable | undefined, { log, readiness }: DaemonBase): Startable {
+function announcing(
+  { speaker, look }: Reported,
+  reporting: Startable | undefined,
+  { log, readiness }: DaemonBase,
+): Startable {
   let isStopping = false
   const start = async () => {
     await speaker.start()
     if (isStopping) return // the stop ended the wait for objects
+    look.start()
     if (reporting) supervise('reporting', reporting.start())
     readiness.met('objects')
     const lack = lackOf(speaker)
@@ -78,6 +86,7 @@ function announcing(speaker: Speaker, reporting: Startable | undefined, { log, r
   }
   const stop = async () => {
     isStopping = true
+    look.stop()
     await reporting?.stop() // otherwise each restart would cause events
     await speaker.stop()
   }
@@ -132,8 +141,12 @@ async function openParts(flags: SpeakerFlags, environment: Configured, log: Log)
     ignoreExcludeLabel,
     drainOnCordon,
   })
-  const { stations } = openStations({ ...common, view: speaker.view, membership })
-  return { speaker, membership, routing, conflicts, stations, links, excludeInterfaces }
+  const { stations, questions } = openStations({ ...common, view: speaker.view, membership })
+  const look = openLook({ speaker, membership, questions, stations, clock, log })
+  // The kernel knows the Nodes that the ring looks for, before anybody has asked for them.
+  const isSought = (mac: string) => membership?.ring.absent().some((ip) => macOf(ip) === mac) ?? false
+  conflicts.leaveUnsaid((mac) => stations.isNoStranger(mac) || isSought(mac))
+  return { speaker, membership, routing, conflicts, stations, look, links, excludeInterfaces }
 }
 
 /**

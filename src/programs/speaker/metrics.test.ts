@@ -37,6 +37,7 @@ const VIEW: SpeakerView = {
   leaders: () => [],
   reportsBgp: () => false,
   otherSender: () => null,
+  duties: () => [],
   members: () => new Set(['iris2', 'iris1']),
   conflicts: { active: () => [CONFLICT], counts: () => [['192.0.2.1', 4]] },
   counters: () => ({

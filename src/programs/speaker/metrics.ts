@@ -3,6 +3,7 @@
 import type { Sample } from '../../lib/metric.ts'
 import type { Metrics } from '../../lib/metrics.ts'
 import { PROTOCOLS } from './decisions.ts'
+import type { SecondLook } from './look/second-look.ts'
 import type { Ring } from './ring/ring.ts'
 import { isLive } from './ring/ring-search.ts'
 import type { SpeakerView } from './speaker-view.ts'
@@ -31,6 +32,16 @@ export function registerRingMetrics(metrics: Metrics, node: string, ring: Pick<R
   metrics
     .gauge('metallb_speaker_ring_missing', 'Speakers that should be in the member list here and are not.', ['node'])
     .readFrom(() => [[{ node }, ring.absent().length]])
+}
+
+/** Registers what this speaker hears when it asks the links for announced addresses. */
+export function registerLookMetrics(metrics: Metrics, look: Pick<SecondLook, 'report'>): void {
+  metrics
+    .gauge('metallb_layer2_checked_addresses', 'Addresses that this speaker asks the link for, by result.', ['result'])
+    .readFrom(() => Object.entries(look.report().progress).map(([result, count]) => [{ result }, count]))
+  metrics
+    .gauge('metallb_layer2_address_trouble', 'Always 1; the labels name an address with wrong answers.', ['ip', 'code'])
+    .readFrom(() => [...look.report().flaws].map(([ip, { code }]) => [{ ip, code }, 1]))
 }
 
 function* announced({ node, decisions }: SpeakerView): Generator<Sample<'service' | 'protocol' | 'node' | 'ip'>> {

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { Responder } from '../../l2/responder.ts'
+import type { Duty } from '../../plan/asker.ts'
 import { electL2 } from '../../plan/l2.ts'
 import type { reportsBgp } from '../../plan/reporter.ts'
 import type { World } from '../../plan/world.ts'
@@ -29,6 +30,8 @@ export type SpeakerView = Readonly<{
   reportsBgp(service: string): boolean
   /** Another node that certainly sends the routes of the Service to a router; null if none is known. */
   otherSender(service: string): string | null
+  /** The addresses of the Service for which this node asks the link. Costs two elections. */
+  duties(service: string): readonly Duty[]
   counters(): ReturnType<Responder['counters']>
   conflicts: ConflictReadings
 }>

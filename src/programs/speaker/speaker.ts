@@ -18,6 +18,7 @@ import { FLEET_PERMITS } from '../../model/fleet.ts'
 import type { Model } from '../../model/model.ts'
 import { drainedNodes, ignoresExcludeLabel } from '../../model/node.ts'
 import { list } from '../../model/wording.ts'
+import { dutiesOf } from '../../plan/asker.ts'
 import { heardBgp } from '../../plan/bgp.ts'
 import { gateOf } from '../../plan/gate.ts'
 import { otherSender, reportsBgp } from '../../plan/reporter.ts'
@@ -98,7 +99,7 @@ export class Speaker {
   /** Protocols by which this node has begun to announce. */
   readonly #begun = new Set<Protocol>()
   readonly #configured = Promise.withResolvers<void>()
-  #observer: SpeakerObserver | null = null
+  readonly #observers: Partial<SpeakerObserver>[] = []
 
   constructor(options: SpeakerOptions) {
     this.#options = options
@@ -119,8 +120,8 @@ export class Speaker {
   }
 
   /** The observer gets the decisions from now on. */
-  observe(observer: SpeakerObserver): void {
-    this.#observer = observer
+  observe(observer: Partial<SpeakerObserver>): void {
+    this.#observers.push(observer)
   }
 
   /** Resolves when this node announces everything that it should. */
@@ -217,6 +218,7 @@ export class Speaker {
       leaders: () => leadersIn(this.#world, this.#catalog),
       reportsBgp: (key) => ask(key, reportsBgp, around()) ?? false,
       otherSender: (key) => ask(key, otherSender, around()),
+      duties: (key) => ask(key, dutiesOf, around()) ?? [],
       counters: () => this.#options.responder.counters(),
       conflicts: this.#options.conflicts ?? NO_CONFLICTS,
     }
@@ -251,7 +253,8 @@ export class Speaker {
     const counts = ({ code }: Problem) => !(isDecided && EXCLUDE_LABEL_CODES.has(code))
     const problems = this.#configuration.problems.filter(counts)
     this.#problemLog.report([...this.#sourceProblems, ...problems, ...this.#catalog.problems()])
-    this.#observer?.problems(this.#configuration.problemsOf(this.#options.node).filter(counts))
+    const own = this.#configuration.problemsOf(this.#options.node).filter(counts)
+    for (const observer of this.#observers) observer.problems?.(own)
     if (!this.#world) return
     for (const key of this.#dirty) {
       this.#dirty.delete(key)
@@ -265,7 +268,7 @@ export class Speaker {
     if (this.#hasJoined) this.#announces()
     this.#options.routing?.settled()
     const news = this.#drainReport.news(this.#world)
-    if (news !== null) this.#observer?.drained(news)
+    if (news !== null) for (const observer of this.#observers) observer.drained?.(news)
   }
 
   /**
@@ -360,7 +363,7 @@ export class Speaker {
   #tell(planned: Planned): void {
     this.#options.membership?.planned(planned)
     this.#options.conflicts?.planned(planned)
-    this.#observer?.planned(planned)
+    for (const observer of this.#observers) observer.planned?.(planned)
   }
 
   #decide({ service }: Known, { l2, bgp }: Plans): void {

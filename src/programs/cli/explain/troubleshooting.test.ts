@@ -71,6 +71,7 @@ async function printed(command: string): Promise<string> {
     ...NO_CLUSTER,
     speakers: () => Promise.resolve(speakers),
     conflicts: () => Promise.resolve([]),
+    looks: () => Promise.resolve(null),
   }
   const [, , about, kind = '', name = ''] = command.split(' ')
   if (about === 'status') {

@@ -3,6 +3,7 @@
 import {
   fillText,
   isTrouble,
+  lookText,
   type NodeRow,
   type PoolFill,
   type PoolRow,
@@ -28,6 +29,7 @@ export function screenOf(document: StatusDocument, layout: Layout): Printout {
     services(document),
     globalServices(document),
     conflicts(document),
+    layer2(document),
     sessions(document),
     nodes(document),
     pools(document),
@@ -88,6 +90,12 @@ function conflicts({ leader, conflicts: rows }: StatusDocument): ScreenSection |
   if (!rows || rows.length === 0) return null
   const items = rows.map(({ service, message }) => ({ head: service, sentences: [message] }))
   return { title: 'CONFLICTS', summary: `another station claims ${count(rows.length, 'address')} as well`, items }
+}
+
+/** The Services with wrong answers are items of their own section. */
+function layer2({ look }: StatusDocument): ScreenSection | null {
+  if (!look) return null
+  return { title: 'LAYER 2', summary: lookText(look), items: [], rest: look.warnings.map((one) => `${one} (proxyArp)`) }
 }
 
 function sessions({ sessions: rows }: StatusDocument): ScreenSection | null {

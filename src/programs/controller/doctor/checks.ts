@@ -17,6 +17,7 @@ import { selectorWarnings } from '../../warnings/selectors.ts'
 import { type CheckRule, metallbObjects, type Subject } from '../../warnings/subject.ts'
 import type { Condition, Holding } from '../holding.ts'
 import { quoted } from '../questions/edit.ts'
+import { looksIn } from '../questions/looks.ts'
 import { OTHER_LOAD_BALANCER } from '../rivals.ts'
 import type { DOCTOR_CODES } from './codes.ts'
 import { strictArpFlaw } from './kube-proxy.ts'
@@ -132,6 +133,8 @@ export const CHECKS: readonly Check[] = [
         return isSilent ? [ofService(key, announced)] : []
       }),
   },
+  { group: 'services', title: 'no speaker hears wrong answers when it asks for an address', find: findWrongAnswers },
+  onNodes('services', 'no router answers for our addresses by proxy ARP', 'proxyArp'),
 ]
 
 function doctorCode(code: (typeof DOCTOR_CODES)[number]): string {
@@ -157,6 +160,17 @@ function onNodes(group: string, title: string, code: NodeCode): Check {
         : []
     })
   return { group, title, find }
+}
+
+/** What the speakers have heard for addresses that Services still have. */
+function findWrongAnswers({ states, services }: Snapshot): readonly Symptom[] {
+  const flaws = new Map([...looksIn(states()).values()].flatMap((report) => [...report.flaws]))
+  return services.flatMap(([key, { ips }]) =>
+    ips.flatMap((ip) => {
+      const flaw = flaws.get(ip)
+      return flaw ? [symptom(flaw.code, NODE_CODES[flaw.code], `${ip}: ${flaw.sentence}`, `Service ${key}`)] : []
+    }),
+  )
 }
 
 function byRule(title: string, rule: CheckRule): Check {

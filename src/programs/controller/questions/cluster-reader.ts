@@ -2,7 +2,7 @@
 /** What the answers to people need besides the controller's memory. It is read from the API server when somebody asks. */
 import type { KubeApi } from '../../../kube/api.ts'
 import { pagesOf } from '../../../kube/list.ts'
-import { BGP_SESSION_STATES, EVENTS, GLOBAL_SERVICES, pathOf } from '../../../kube/resource.ts'
+import { BGP_SESSION_STATES, CONFIGURATION_STATES, EVENTS, GLOBAL_SERVICES, pathOf } from '../../../kube/resource.ts'
 import { type Clock, within } from '../../../lib/clock.ts'
 import { Fault } from '../../../lib/fault.ts'
 import { fieldAt, textAt } from '../../../lib/unchecked.ts'
@@ -10,6 +10,7 @@ import type { Endpoint } from '../../../model/endpoint.ts'
 import type { Service } from '../../../model/service.ts'
 import { readEndpoints } from '../diagnose.ts'
 import type { RunningSpeakers, SpeakerSurvey } from '../speaker-survey.ts'
+import { type LookReports, looksIn } from './looks.ts'
 import type { ConflictRow, GlobalServiceRow, MoveRow, SessionRow } from './status-document.ts'
 
 /** Each is null if the API server does not answer in time. */
@@ -18,6 +19,8 @@ export type ClusterReader = Readonly<{
   speakers(): Promise<RunningSpeakers | null>
   sessions(): Promise<readonly SessionRow[] | null>
   conflicts(): Promise<readonly ConflictRow[] | null>
+  /** What the speakers have heard on the links. */
+  looks(): Promise<LookReports | null>
   moves(): Promise<readonly MoveRow[] | null>
   endpoints(service: Pick<Service, 'namespace' | 'name'>): Promise<readonly Endpoint[] | null>
   /** All of them, or only that of this Service. */
@@ -29,6 +32,7 @@ export const NO_CLUSTER: ClusterReader = {
   speakers: () => Promise.resolve(null),
   sessions: () => Promise.resolve(null),
   conflicts: () => Promise.resolve(null),
+  looks: () => Promise.resolve(null),
   moves: () => Promise.resolve(null),
   endpoints: () => Promise.resolve(null),
   globalServices: () => Promise.resolve(null),
@@ -57,6 +61,7 @@ export function clusterReader({ api, namespace, clock, speakers }: Place): Clust
     speakers: () => asked(speakers.running()),
     sessions: () => asked(all(pathOf(BGP_SESSION_STATES, { namespace })).then((found) => found.flatMap(sessionIn))),
     conflicts: () => asked(events('addressConflict').then((found) => conflictsIn(found, clock.wallMs()))),
+    looks: () => asked(all(pathOf(CONFIGURATION_STATES, { namespace })).then(looksIn)),
     moves: () => asked(events('nodeAssigned').then(movesIn)),
     endpoints: (service) => asked(readEndpoints(api, service)),
     globalServices(one) {

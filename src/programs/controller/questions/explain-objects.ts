@@ -9,6 +9,7 @@ import { list } from '../../../model/wording.ts'
 import type { Explanation, Sources } from './explain.ts'
 import { foreignFacts } from './explain-clashes.ts'
 import type { ExplainStep, Fact } from './explain-document.ts'
+import { heardIn, liveReports } from './looks.ts'
 import { nodeRows, obstaclesOf, ownConflicts, poolRow, serviceRows } from './status.ts'
 import { fillText, type ServiceRow, type SessionRow } from './status-document.ts'
 
@@ -21,7 +22,10 @@ export async function explainAddress(ip: string, { view, cluster }: Sources): Pr
   const { model } = view.configuration
   const parsed = parseIp(ip)
   const pool = parsed && model?.poolIndex.find(parsed)
-  const users = serviceRows(view, view.announcers()).filter(({ addresses }) => addresses.includes(ip))
+  const [looks, speakers] = await Promise.all([cluster.looks(), cluster.speakers()])
+  const users = serviceRows(view, view.announcers())
+    .filter(({ addresses }) => addresses.includes(ip))
+    .map(heardIn(liveReports(looks, { model, speakers })))
   const conflicts = ownConflicts((await cluster.conflicts()) ?? [], users).filter(({ message }) => {
     return message.split(' ').includes(ip)
   })

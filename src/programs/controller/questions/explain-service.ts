@@ -24,6 +24,7 @@ import type { RunningSpeakers } from '../speaker-survey.ts'
 import type { Explanation, Sources } from './explain.ts'
 import { clashSteps } from './explain-clashes.ts'
 import type { ExplainStep, Fact } from './explain-document.ts'
+import { heardIn, liveReports } from './looks.ts'
 import { Rehearsal, worldOf } from './rehearsal.ts'
 import { remedyFor } from './remedy.ts'
 import { serviceRow } from './status.ts'
@@ -37,14 +38,15 @@ const MOST_DECISIONS = 8
 /** Everything about one of our Services. */
 export async function explainService(entry: ServiceEntry, { view, cluster, history }: Sources): Promise<Explanation> {
   const { service } = entry
-  const row = serviceRow(entry, view.announcers())
-  const [known, speakers, sessions, shared] = await Promise.all([
+  const [known, speakers, sessions, shared, looks] = await Promise.all([
     cluster.endpoints(service),
     cluster.speakers(),
     cluster.sessions(),
     isMember(service) ? cluster.globalServices(service) : null,
+    cluster.looks(),
   ])
   const { model } = view.configuration
+  const row = heardIn(liveReports(looks, { model, speakers }))(serviceRow(entry, view.announcers()))
   const everywhere = onEachNode(model)
   const endpoints = known ?? everywhere
   // A Service that waits for an address may get its Pods later; who would announce it is asked as if they were there.
@@ -93,6 +95,8 @@ function answerOf({ state, addresses, pool, message, announcers }: ServiceRow): 
       return `it has no address${message === '' ? ' yet' : `: ${message}`}`
     case 'silent':
       return `it has ${held}, and no node announces it: ${message}`
+    case 'disputed':
+      return `it has ${held}, and clients may reach another machine: ${message}`
     case 'elsewhere':
       return `it has ${held}, and other clusters serve it: ${message}`
     case 'refused':

@@ -32,9 +32,31 @@ export type StatusDocument = Readonly<{
   sessions: readonly SessionRow[] | null
   /** Addresses that a station outside the cluster claims as well, in the last minutes. */
   conflicts: readonly ConflictRow[] | null
+  /** What the speakers hear when they ask the links for the addresses; absent if none is announced on Layer 2. */
+  look?: LookSummary
   /** Services that several clusters share; empty if no Service here is one of them. */
   globalServices: readonly GlobalServiceRow[] | null
 }>
+
+/** Numbers of addresses, up to five minutes old; what is wrong is told at once. */
+export type LookSummary = Readonly<{
+  /** Another node hears the owner's answer, and no other. */
+  seen: number
+  wrong: number
+  unchecked: number
+  /** No other speaker of ours hears the owner's node, so only strangers were asked for. */
+  inside: number
+  /** Sentences about machines that answer for many addresses. */
+  warnings: readonly string[]
+}>
+
+/** `3 seen from outside, 1 not checked yet`. */
+export function lookText({ seen, wrong, unchecked, inside }: LookSummary): string {
+  const parts = { 'seen from outside': seen, wrong, 'not checked yet': unchecked, 'not checked from outside': inside }
+  return Object.entries(parts)
+    .flatMap(([words, count]) => (count === 0 ? [] : `${count} ${words}`))
+    .join(', ')
+}
 
 export type HeldBackPart = Readonly<{
   part: ModelPart
@@ -94,11 +116,20 @@ export function fillText({ used, total }: PoolFill, family: string): string {
 }
 
 /** Those with trouble first. */
-export const SERVICE_STATES = ['pending', 'silent', 'refused', 'elsewhere', 'assigned', 'announced'] as const
+export const SERVICE_STATES = [
+  'pending',
+  'silent',
+  'disputed',
+  'refused',
+  'elsewhere',
+  'assigned',
+  'announced',
+] as const
 
 /**
  * - `pending`: it has no address.
  * - `silent`: it has an address, and no node announces it.
+ * - `disputed`: another node or another machine answers for its address on Layer 2.
  * - `elsewhere`: it has an address, and this cluster has withdrawn its routes, because other clusters serve it.
  * - `refused`: it keeps its address, but what it asks for now was refused.
  * - `assigned`: it has an address. Whether a node announces it is not known, or not yet.
@@ -124,7 +155,7 @@ export type ServiceRow = Readonly<{
 
 /** Whether somebody has to do something about this Service. */
 export function isTrouble({ state }: Pick<ServiceRow, 'state'>): boolean {
-  return state === 'pending' || state === 'silent' || state === 'refused'
+  return state === 'pending' || state === 'silent' || state === 'disputed' || state === 'refused'
 }
 
 /** A GlobalService, as the fleet controller of this cluster sees it. */

@@ -22,6 +22,7 @@ import { ANNOUNCED, CONDITION } from '../holding.ts'
 import type { ServiceEntry } from '../services.ts'
 import type { RunningSpeakers } from '../speaker-survey.ts'
 import type { ClusterReader } from './cluster-reader.ts'
+import { heardIn, liveReports, lookSummary } from './looks.ts'
 import { drainsOf } from './rehearsal.ts'
 import {
   type ConflictRow,
@@ -44,15 +45,19 @@ export type StatusSources = Readonly<{
 
 /** Everything that `metallb status` and the page show. */
 export async function statusOf({ view, cluster, leader, nowMs }: StatusSources): Promise<StatusDocument> {
-  const services = serviceRows(view, view.announcers())
-  const isShared = services.some(({ service }) => isMember(view.services.get(service)?.service))
-  const [speakers, sessions, conflicts, globalServices] = await Promise.all([
+  const booked = serviceRows(view, view.announcers())
+  const isShared = booked.some(({ service }) => isMember(view.services.get(service)?.service))
+  const [speakers, sessions, conflicts, globalServices, looks] = await Promise.all([
     cluster.speakers(),
     cluster.sessions(),
     cluster.conflicts(),
     isShared ? cluster.globalServices() : [],
+    cluster.looks(),
   ])
   const { configuration } = view
+  const reports = liveReports(looks, { model: configuration.model, speakers })
+  const services = booked.map(heardIn(reports)).toSorted(troubleFirst)
+  const look = lookSummary(reports, services)
   const announcers = view.announcers()
   const held = heldBackParts(configuration)
   const blamed = new Set(held.flatMap(({ errors }) => errors))
@@ -69,6 +74,7 @@ export async function statusOf({ view, cluster, leader, nowMs }: StatusSources):
     services,
     sessions: sessions?.toSorted((a, b) => Number(isUp(a.state)) - Number(isUp(b.state))) ?? null,
     conflicts: conflicts && ownConflicts(conflicts, services),
+    ...(look && { look }),
     globalServices: globalServices?.toSorted((a, b) => compareTexts(a.service, b.service)) ?? null,
   }
 }
@@ -169,9 +175,11 @@ export function serviceRows({ services }: ControllerView, announcers: Announcers
   const rows = [...services.values()].flatMap((entry) => {
     return entry.service.type === 'LoadBalancer' ? serviceRow(entry, announcers) : []
   })
-  return rows.toSorted((a, b) => {
-    return SERVICE_STATES.indexOf(a.state) - SERVICE_STATES.indexOf(b.state) || compareTexts(a.service, b.service)
-  })
+  return rows.toSorted(troubleFirst)
+}
+
+function troubleFirst(a: ServiceRow, b: ServiceRow): number {
+  return SERVICE_STATES.indexOf(a.state) - SERVICE_STATES.indexOf(b.state) || compareTexts(a.service, b.service)
 }
 
 /** One Service with its worst trouble. */

@@ -50,6 +50,7 @@ export class Conflicts implements ConflictReadings {
   readonly #planned = new Map<string, Planned>()
   /** By address: how many of these Services have it, and when a conflict about it was last reported. */
   readonly #addresses = new Map<string, { services: number; saidMs: number }>()
+  #isExplained: (mac: string) => boolean = () => false
   #tellEvent: ((event: EventWrite) => void) | null = null
 
   constructor(options: ConflictsOptions) {
@@ -60,6 +61,11 @@ export class Conflicts implements ConflictReadings {
   /** The listener gets the Events about Services. Conflicts are logged with or without it. */
   onEvent(listener: (event: EventWrite) => void): void {
     this.#tellEvent = listener
+  }
+
+  /** The frames of these stations are counted, and somebody else says who they are: Nodes, and routers with proxy ARP. */
+  leaveUnsaid(isExplained: (mac: string) => boolean): void {
+    this.#isExplained = isExplained
   }
 
   /** Takes a Service after it was planned. */
@@ -77,7 +83,7 @@ export class Conflicts implements ConflictReadings {
     const nowMs = this.#options.clock.monotonicMs()
     if (this.#sentinel.seen(conflict, nowMs) !== 'report') return
     const address = this.#addresses.get(conflict.ip)
-    if (!address || nowMs - address.saidMs < SAY_EVERY_MS) return
+    if (!address || nowMs - address.saidMs < SAY_EVERY_MS || this.#isExplained(conflict.mac)) return
     address.saidMs = nowMs
     this.#say(conflict)
   }

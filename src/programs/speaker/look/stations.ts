@@ -33,7 +33,7 @@ const TIMES = 3
 const PAUSE_MS = 1000
 /** After this time, the Nodes are asked again whose a MAC address is. */
 const KNOWN_MS = 300_000
-/** An answer counts towards MANY_ADDRESSES for this time, which is longer than a round of 2,000 addresses. */
+/** An answer counts towards MANY_ADDRESSES for this time. */
 const COUNTS_MS = 900_000
 const MOST_STATIONS = 1024
 

@@ -29,6 +29,11 @@ export function ownLinks(
     lacking: named.difference(local),
     unplugged: named.intersection(new Set(links.flatMap(({ name, carrier }) => (carrier ? [] : [name])))),
     networks: networks.filter((network) => pools.some((pool) => isInNetwork(pool, network))),
-    macs: [...new Set(links.flatMap(({ mac }) => mac ?? []))].toSorted(),
+    // The last ones may not fit into the metadata, and answers mostly come from links with an address.
+    macs: [...new Set([links.filter(({ addresses }) => addresses.length > 0), links].flatMap(macsOf))],
   }
+}
+
+function macsOf(links: readonly Link[]): readonly string[] {
+  return links.flatMap(({ mac }) => mac ?? []).toSorted()
 }

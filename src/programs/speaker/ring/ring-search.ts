@@ -88,6 +88,11 @@ export class RingSearch {
     return this.#places.flatMap(({ address }) => (taken.has(address) ? [] : [address]))
   }
 
+  /** Whether speakers are missing while messages arrive that cannot be read. */
+  get hearsOtherKey(): boolean {
+    return this.#toldUnread
+  }
+
   stop(): void {
     this.#stopped = true
     this.#next?.cancel()

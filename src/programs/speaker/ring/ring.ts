@@ -284,6 +284,11 @@ export class Ring {
     return this.#joined && !this.#isAway ? this.#search.absent() : []
   }
 
+  /** Whether the missing speakers seem to have another key. */
+  get hearsOtherKey(): boolean {
+    return this.#search.hearsOtherKey
+  }
+
   /** Whether no other member lives. */
   get isAlone(): boolean {
     return this.#others().length === 0
@@ -295,10 +300,7 @@ export class Ring {
     return null
   }
 
-  /**
-   * Whether a MAC address is that of a member's link, also of a member that has died a short while ago. MetalLB's
-   * speakers do not tell theirs, so the kernel is asked for them.
-   */
+  /** Whether a MAC address is that of a member, alive or lately dead. For MetalLB's speakers the kernel is asked. */
   hasMac(mac: string): boolean {
     const { macOf } = this.#options
     return this.members().some(

@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Joins what the speakers have heard on the links with what the controller's books say about Services. */
+import { textAt } from '../../../lib/unchecked.ts'
+import type { Model } from '../../../model/model.ts'
+import { type AddressFlaw, FLAW_CODES, type LookReport, readLookReport } from '../../daemon/look-report.ts'
+import type { RunningSpeakers } from '../speaker-survey.ts'
+import type { LookSummary, ServiceRow } from './status-document.ts'
+
+/** By node. */
+export type LookReports = ReadonlyMap<string, LookReport>
+
+/** The reports in these ConfigurationStates. */
+export function looksIn(states: readonly unknown[]): LookReports {
+  return new Map(
+    states.flatMap((state) => {
+      const [, node] = /^speaker-(.+)/.exec(textAt(state, 'metadata', 'name')) ?? []
+      return node === undefined ? [] : [[node, readLookReport(state)] as const]
+    }),
+  )
+}
+
+/** The reports of speakers that still run: a dead one cannot take its words back. */
+export function liveReports(
+  reports: LookReports | null,
+  { model, speakers }: Readonly<{ model: Model | null; speakers: RunningSpeakers | null }>,
+): LookReports {
+  const isLive = (node: string) => model?.nodes.get(node)?.isLost === false && speakers?.has(node) !== false
+  return new Map([...(reports ?? [])].filter(([node]) => isLive(node)))
+}
+
+/** Returns a function that gives a Service the trouble that was heard for one of its addresses, unless it has its own. */
+export function heardIn(reports: LookReports): (row: ServiceRow) => ServiceRow {
+  const flaws = new Map<string, AddressFlaw>()
+  for (const report of reports.values()) {
+    for (const [ip, flaw] of report.flaws) if (rank(flaw) < rank(flaws.get(ip))) flaws.set(ip, flaw)
+  }
+  return (row) => {
+    const ip = row.addresses.find((one) => flaws.has(one))
+    const flaw = flaws.get(ip ?? '')
+    if (!flaw || (row.state !== 'announced' && row.state !== 'assigned' && row.state !== 'refused')) return row
+    const state = flaw.code === 'addressDark' ? 'silent' : 'disputed'
+    return { ...row, state, code: flaw.code, message: `${ip}: ${flaw.sentence}`, since: null }
+  }
+}
+
+function rank(flaw: AddressFlaw | undefined): number {
+  return flaw ? FLAW_CODES.indexOf(flaw.code) : FLAW_CODES.length
+}
+
+/** How far the speakers have come; null if no address is announced on Layer 2. */
+export function lookSummary(reports: LookReports, services: readonly ServiceRow[]): LookSummary | null {
+  const onLayer2 = services.filter(({ announcers }) => announcers?.some(({ protocol }) => protocol === 'layer2'))
+  const ips = new Set(onLayer2.flatMap(({ addresses }) => addresses))
+  if (ips.size === 0) return null
+  const all = [...reports.values()]
+  const wrong = new Set(all.flatMap(({ flaws }) => [...flaws.keys()])).intersection(ips).size
+  // The numbers are up to five minutes old, and Services may have gone since.
+  const sum = (of: 'seen' | 'inside') => all.reduce((count, { progress }) => count + progress[of], 0)
+  const inside = Math.min(sum('inside'), ips.size - wrong)
+  const seen = Math.min(sum('seen'), ips.size - wrong - inside)
+  const warnings = [...new Set(all.map(({ proxies }) => proxies))].filter((sentence) => sentence !== '')
+  return { seen, wrong, inside, unchecked: ips.size - wrong - inside - seen, warnings }
+}

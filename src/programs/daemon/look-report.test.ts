@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { nextConfigurationState } from './configuration-state.ts'
+import { type AddressFlaw, findingsOf, type LookReport, readLookReport } from './look-report.ts'
+
+const progress = { seen: 12, wrong: 3, unchecked: 2, inside: 1 }
+const DARK: AddressFlaw = { code: 'addressDark', sentence: 'a: b' }
+
+function stateOf(report: LookReport): unknown {
+  const findings = findingsOf(report)
+  return { status: nextConfigurationState({ type: 'valid', summary: '', findings, said: null, wallMs: 0 }) }
+}
+
+test('the controller reads what a speaker has written', () => {
+  const flaws = new Map<string, AddressFlaw>([
+    ['192.0.2.1', DARK],
+    ['2001:db8::', DARK],
+    ['192.0.2.2', { code: 'otherNodeAnswers', sentence: 'c' }],
+  ])
+  const report = { progress, flaws, proxies: 'a router' }
+  assert.deepEqual(readLookReport(stateOf(report)), report)
+})
+
+test('thousands of flaws fit into a condition', () => {
+  const ips = Array.from({ length: 5000 }, (_, at) => `2001:1db8:ffff:ffff:ffff:ffff:ffff:${1000 + at}`)
+  const flaws = new Map(ips.map((ip, at) => [ip, { ...DARK, sentence: String(at % 20).repeat(900) }]))
+  for (const { message } of findingsOf({ progress, flaws, proxies: '' })) assert.ok(message.length <= 32_768)
+})
+
+test('a speaker that has nothing to ask for writes nothing', () => {
+  const nothing = readLookReport({ status: { conditions: [{ type: 'metallb.io/secondLook', message: '-1 seen' }] } })
+  assert.deepEqual(findingsOf(nothing), [])
+})

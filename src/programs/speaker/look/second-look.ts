@@ -1,0 +1,233 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Asks the links, now and then, for each address that is this node's duty, and tells what is wrong. Nothing that a speaker
+ * announces depends on the answers, because anybody can forge them.
+ */
+import { isDeepStrictEqual } from 'node:util'
+import type { Clock, Timer } from '../../../lib/clock.ts'
+import type { Log } from '../../../lib/log.ts'
+import type { Link } from '../../../lib/net.ts'
+import type { EventWrite } from '../../../lib/object.ts'
+import { supervise } from '../../../lib/supervise.ts'
+import type { Duty } from '../../../plan/asker.ts'
+import type { AddressFlaw, LookReport } from '../../daemon/look-report.ts'
+import type { Planned } from '../planned.ts'
+import { type AskedAddress, AskedAddresses } from './duties.ts'
+import { Rota } from './rota.ts'
+import { type Answerers, MANY_ADDRESSES, type Stations } from './stations.ts'
+import { type LookVerdict, proxySentence, type RingSight, verdictOn } from './verdict.ts'
+
+export type SecondLookOptions = Readonly<{
+  node: string
+  stations: Stations
+  ring: RingSight
+  /** What this node has to ask for a Service (`namespace/name`) now. */
+  dutiesOf(service: string): readonly Duty[]
+  /** Where to ask; null if this node has no such link. */
+  linkFor(duty: Duty): Link | null
+  clock: Clock
+  log: Log
+}>
+
+/** Gets what is wrong at once, and the progress every five minutes if it has changed. */
+export type LookListener = Readonly<{ report(report: LookReport): void; event(event: EventWrite): void }>
+
+/** Time between a plan and the first question: the fail-over goes first, and is over by then. */
+const SETTLE_MS = 2000
+/** Services whose asker is elected before the event loop gets its turn. */
+const SLICE = 32
+/** Flaws that are found within this time share a write. */
+const GATHER_MS = 500
+const PROGRESS_MS = 300_000
+/** The API server forgets an event after an hour. */
+const SAY_AGAIN_MS = 1_800_000
+
+const EVENTS = {
+  otherNodeAnswers: { type: 'Warning', reason: 'otherNodeAnswers' },
+  addressDark: { type: 'Warning', reason: 'addressDark' },
+  addressConflict: { type: 'Warning', reason: 'addressConflict' },
+} as const
+
+export class SecondLook {
+  readonly #options: SecondLookOptions
+  readonly #duties = new AskedAddresses()
+  readonly #rota = new Rota()
+  /** Services that were planned since their duties were looked up: the uid by the key. */
+  readonly #planned = new Map<string, string>()
+  readonly #timers = new Map<'sort' | 'ask' | 'report' | 'progress', Timer>()
+  #listener: LookListener | null = null
+  #told: Pick<LookReport, 'flaws' | 'proxies'> = { flaws: new Map(), proxies: '' }
+  #asking = 0
+  #runs = false
+
+  constructor(options: SecondLookOptions) {
+    this.#options = options
+  }
+
+  /** What is wrong is logged with or without a listener. */
+  listen(listener: LookListener): void {
+    this.#listener = listener
+  }
+
+  /** Takes a Service after it was planned. Costs nothing yet: clients may be waiting for the next plan. */
+  planned({ key, uid }: Pick<Planned, 'key' | 'uid'>): void {
+    this.#planned.set(key, uid)
+    this.#later('sort', SETTLE_MS, () => this.#sort())
+  }
+
+  /** Call this when the speaker answers for its addresses. */
+  start(): void {
+    this.#runs = true
+    this.#later('sort', SETTLE_MS, () => this.#sort())
+    this.#tellProgressLater()
+  }
+
+  stop(): void {
+    this.#runs = false
+    for (const timer of this.#timers.values()) timer.cancel()
+    this.#timers.clear()
+  }
+
+  /** The results so far. Costs a step for each address that this node asks for. */
+  report(): LookReport {
+    const progress = { seen: 0, wrong: 0, unchecked: 0, inside: 0 }
+    const flaws = new Map<string, AddressFlaw>()
+    for (const { ip, verdict } of this.#duties.values()) {
+      progress[isFlaw(verdict) ? 'wrong' : verdict]++
+      if (isFlaw(verdict)) flaws.set(ip, verdict)
+    }
+    return { progress, flaws, proxies: proxySentence(this.#options.stations.proxies()) }
+  }
+
+  /** Sets a timer, unless it is set. */
+  #later(name: 'sort' | 'ask' | 'report' | 'progress', delayMs: number, work: () => void): void {
+    if (!this.#runs || this.#timers.has(name)) return
+    const timer = this.#options.clock.after(delayMs, () => {
+      this.#timers.delete(name)
+      work()
+    })
+    this.#timers.set(name, timer)
+  }
+
+  #sort(): void {
+    for (const key of this.#planned.keys().take(SLICE)) this.#lookUp(key)
+    if (this.#planned.size > 0) this.#later('sort', 0, () => this.#sort())
+    this.#askNext()
+  }
+
+  #lookUp(key: string): void {
+    const uid = this.#planned.get(key)
+    if (uid === undefined) return
+    this.#planned.delete(key)
+    const { dutiesOf, clock } = this.#options
+    for (const ip of this.#duties.set(key, uid, dutiesOf(key))) {
+      if (this.#duties.get(ip)) this.#rota.add(ip, 'fresh', clock.monotonicMs())
+      else this.#rota.delete(ip)
+      if (this.#told.flaws.has(ip)) this.#tellSoon()
+    }
+  }
+
+  /** Several addresses are examined together, so that a router with proxy ARP is known before the first verdict. */
+  #askNext(): void {
+    const nowMs = this.#options.clock.monotonicMs()
+    this.#timers.get('ask')?.cancel()
+    this.#timers.delete('ask')
+    while (this.#runs && this.#asking < MANY_ADDRESSES) {
+      const ip = this.#rota.take(nowMs)
+      if (ip === null) {
+        const { dueMs } = this.#rota
+        if (Number.isFinite(dueMs)) this.#later('ask', Math.ceil(dueMs - nowMs), () => this.#askNext())
+        return
+      }
+      const address = this.#duties.get(ip)
+      if (address) supervise('asking for an address', this.#examine(address))
+    }
+  }
+
+  async #examine(address: AskedAddress): Promise<void> {
+    this.#asking++
+    const verdict = await this.#verdictFor(address)
+    this.#asking--
+    if (!this.#runs) return
+    // The address may have moved meanwhile.
+    for (const key of address.services.keys()) this.#lookUp(key)
+    if (this.#duties.get(address.ip) === address) this.#note(address, verdict)
+    this.#askNext()
+  }
+
+  async #verdictFor(address: AskedAddress): Promise<LookVerdict> {
+    const { node, stations, ring, linkFor } = this.#options
+    const { ip, owner } = address
+    const link = linkFor(address)
+    if (!link) return 'inside'
+    const judge = (heard: Answerers) => verdictOn({ ...heard, node, link: link.name, owner }, ring)
+    const family = ip.includes(':') ? 'ipv6' : 'ipv4'
+    // Where silence did not count last time, one question for the node tells whether it does now.
+    const isDeaf = address.verdict === 'inside' && owner !== node && !(await stations.hears(owner, link, family))
+    const isNews = (one: LookVerdict) => isFlaw(one) && !isDeepStrictEqual(one, address.verdict)
+    const looksWrong = (one: LookVerdict) => isNews(one) && !(isDeaf && isDark(one))
+    const verdict = judge(await stations.confirmed(ip, link, (heard) => looksWrong(judge(heard))))
+    return isDark(verdict) && (isDeaf || !(await stations.hears(owner, link, family))) ? 'inside' : verdict
+  }
+
+  #note(address: AskedAddress, verdict: LookVerdict): void {
+    const { stations, clock, log } = this.#options
+    const { ip, verdict: before } = address
+    const nowMs = clock.monotonicMs()
+    address.verdict = verdict
+    this.#rota.add(ip, isFlaw(verdict) || verdict === 'unchecked' ? 'wrong' : 'healthy', nowMs)
+    if (
+      isFlaw(verdict) &&
+      (!isFlaw(before) || before.code !== verdict.code || nowMs - address.saidMs >= SAY_AGAIN_MS)
+    ) {
+      address.saidMs = nowMs
+      this.#say(address, verdict)
+    } else if (isFlaw(before) && (verdict === 'seen' || verdict === 'inside')) {
+      log.info(`${ip}: the answers on the link show nothing wrong any more`, { event: 'answersMended', ips: [ip] })
+    }
+    const hasChanged = (isFlaw(verdict) || isFlaw(before)) && !isDeepStrictEqual(verdict, before)
+    if (hasChanged || proxySentence(stations.proxies()) !== this.#told.proxies) this.#tellSoon()
+  }
+
+  #say({ ip, services }: AskedAddress, { code, sentence }: AddressFlaw): void {
+    const message = `${ip}: ${sentence}`
+    this.#options.log.warn(message, { event: code, ips: [ip], services: [...services.keys()] })
+    for (const [key, uid] of services) {
+      const [namespace = '', name = ''] = key.split('/')
+      const object = { kind: 'Service', namespace, name }
+      this.#listener?.event({ object, ...EVENTS[code], message, ...(uid !== '' && { uid }) })
+    }
+  }
+
+  #tellSoon(): void {
+    this.#later('report', GATHER_MS, () => this.#tell())
+  }
+
+  #tellProgressLater(): void {
+    this.#later('progress', PROGRESS_MS, () => {
+      this.#tell()
+      this.#tellProgressLater()
+    })
+  }
+
+  #tell(): void {
+    const { node, log } = this.#options
+    const report = this.report()
+    const { proxies: message } = report
+    if (message !== '' && this.#told.proxies === '') {
+      log.warn(message, { event: 'proxyArp' })
+      const object = { kind: 'Node', namespace: '', name: node }
+      this.#listener?.event({ object, uid: node, type: 'Warning', reason: 'proxyArp', message })
+    }
+    this.#told = report
+    this.#listener?.report(report)
+  }
+}
+
+function isFlaw(verdict: LookVerdict): verdict is AddressFlaw {
+  return typeof verdict !== 'string'
+}
+
+function isDark(verdict: LookVerdict): boolean {
+  return isFlaw(verdict) && verdict.code === 'addressDark'
+}

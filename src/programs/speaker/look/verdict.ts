@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+/** What the answers for an address mean. Pure. */
+import { list } from '../../../model/wording.ts'
+import type { AddressFlaw } from '../../daemon/look-report.ts'
+import type { Answerers, ArpProxy } from './stations.ts'
+
+/**
+ * What the asker knows of another node's speaker. `ours`, `metallb`: it is in our ring. `changing`: it starts or
+ * leaves. `unreached`: Kubernetes has one there, and the ring has not. `otherKey`: the same, and messages arrive that
+ * cannot be read. `none`: there is none, or no ring that would know.
+ */
+export type SpeakerStanding = 'ours' | 'metallb' | 'changing' | 'unreached' | 'otherKey' | 'none'
+
+/** One question and its answers. `node` has asked, on the interface `link`. */
+export type LookAnswers = Answerers & Readonly<{ node: string; link: string; owner: string }>
+
+/** The ring, as the asker sees it. */
+export type RingSight = Readonly<{ port: number; standingOf(node: string): SpeakerStanding }>
+
+/** `seen`: only the owner answers. `inside`: nothing is wrong, as far as can be seen from here. */
+export type LookVerdict = 'seen' | 'inside' | 'unchecked' | AddressFlaw
+
+const BY_KERNEL = 'set strictARP: true for kube-proxy in IPVS mode, or take the address off the interfaces there'
+
+/** Judges the answers. `addressDark` only counts if the asker hears the owner's node at all. */
+export function verdictOn(answers: LookAnswers, ring: RingSight): LookVerdict {
+  const { node, link, owner, nodes, strangers } = answers
+  const others = nodes.filter((name) => name !== owner && name !== node)
+  const other = others.find((name) => ring.standingOf(name) !== 'changing')
+  const isOwnerThere = owner === node || nodes.includes(owner)
+  if (other !== undefined) {
+    const who = isOwnerThere ? `${owner} answers, and ${other} answers, too` : `${other} answers in place of ${owner}`
+    return { code: 'otherNodeAnswers', sentence: `${who}: ${whyOther(other, ring)}` }
+  }
+  if (strangers.length > 0) {
+    const where = `station ${strangers[0]} answers for the address on interface ${link} of ${node}`
+    return {
+      code: 'addressConflict',
+      sentence: `${where}; give it another address, or take the address out of the pool`,
+    }
+  }
+  if (others.length > 0) return 'unchecked'
+  if (isOwnerThere) return owner === node ? 'inside' : 'seen'
+  const cause =
+    ring.standingOf(owner) === 'metallb'
+      ? `MetalLB's speaker runs there, and may elect another node: read its log, or finish the switch to metallb-ts`
+      : 'check the interfaces of the L2Advertisement, and what filters ARP and NDP on that node and on the switch'
+  const sentence = `${owner} should answer, but ${node} hears only the node's own address on interface ${link}; ${cause}`
+  return { code: 'addressDark', sentence }
+}
+
+function whyOther(other: string, ring: RingSight): string {
+  switch (ring.standingOf(other)) {
+    case 'unreached':
+      return `its speaker is in another ring; open port ${ring.port} (TCP and UDP) between the nodes, and give all speakers the same key`
+    case 'otherKey':
+      return 'its speaker is in another ring, with another key; restart the speakers that have the former key'
+    case 'metallb':
+      return `MetalLB's speaker runs there, and elects by its own rule; finish the switch to metallb-ts, or ${BY_KERNEL}`
+    case 'ours':
+    case 'changing':
+    case 'none':
+      return `probably its kernel does; ${BY_KERNEL}`
+  }
+}
+
+/** The one Warning about machines that answer for many addresses; '' if there are none. */
+export function proxySentence(proxies: readonly ArpProxy[]): string {
+  if (proxies.length === 0) return ''
+  const who = list(proxies.map(({ mac, link }) => `${mac} on interface ${link}`))
+  return `station ${who} answers for many addresses, so its answers are ignored: it is a router with proxy ARP, or an attacker; clients that believe it may miss the Services, so turn proxy ARP off for the pools`
+}

@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * What speakers hear on a real link reaches people: by events, `status`, `explain` and `doctor`. doctor.long.test.ts runs
+ * this file in namespaces.
+ */
+import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
+import { dirname } from 'node:path'
+import { after, before, test } from 'node:test'
+import { observedAll } from '../../lab/cluster/observe.ts'
+import { type ClusterProgram, LAUNCHER } from '../../lab/cluster/program.ts'
+import { run } from '../../lab/command.ts'
+import { until } from '../../lab/wait.ts'
+import { startLeader } from './controller-stage.ts'
+import { NODES, RingScene } from './speaker-ring-scene.ts'
+
+/** On a busy machine. */
+const SAID_MS = 40_000
+let scene: RingScene
+let controller: ClusterProgram
+let directory = ''
+
+before(async () => {
+  scene = await RingScene.open()
+  await scene.correctNodes()
+  for (const [at, node] of NODES.entries())
+    await run(['ip', '-n', node, 'address', 'add', `192.0.2.25${at}/24`, 'dev', 'eth0'])
+  controller = await startLeader(scene.server.kubeconfigFor('controller'))
+  directory = dirname(String((await controller.said('listening'))['socket']))
+  for (const node of NODES) await scene.start(node)
+})
+after(async () => {
+  await controller.stop()
+  await scene.close()
+})
+
+/** Runs a command until what it prints, in one line, matches. Resolves with its exit status. */
+async function says(expected: RegExp, ...command: readonly string[]): Promise<number | null> {
+  let printed = ''
+  const attempt = () =>
+    new Promise<{ status: number | null } | undefined>((resolve) => {
+      const child = execFile(LAUNCHER, [...command, '--run-dir', directory], (_, out, err) => {
+        printed = (out + err).replaceAll(/\s+/g, ' ')
+        resolve(expected.test(printed) ? { status: child.exitCode } : undefined)
+      })
+    })
+  return (await until(attempt, () => `${command.join(' ')} prints ${printed}`, SAID_MS)).status
+}
+
+test('a silent machine has the address of a Service: no command says that all is fine, until it is', async () => {
+  const address = await scene.serve('web', 'node-1')
+  await scene.client.run(['ip', 'address', 'add', `${address}/32`, 'dev', 'lo'])
+  const about = encodeURIComponent('involvedObject.name=web,reason=addressConflict')
+  await observedAll(scene.server.client, `/api/v1/namespaces/default/events?fieldSelector=${about}`, {
+    holds: ({ size }) => size > 0,
+    what: 'addressConflict is said',
+    deadlineMs: SAID_MS,
+  })
+  const sentence = `${address}: station ${scene.client.plan.mac} answers for the address on interface eth0 of node-2`
+  assert.equal(await says(new RegExp(`default/web ${address} disputed ${sentence}.* LAYER 2 1 wrong`), 'status'), 1)
+  assert.equal(await says(new RegExp(sentence), 'explain', 'service', 'default/web'), 1)
+  assert.equal(await says(new RegExp(`✗ no speaker hears wrong answers .*${sentence}`), 'doctor'), 1)
+  await scene.client.run(['ip', 'address', 'del', `${address}/32`, 'dev', 'lo'])
+  await says(/SERVICES 1 announced LAYER 2 1 seen from outside/, 'status')
+})

@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Two speakers ask a real link for each other's addresses. Run by look.test.ts. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { run } from '../../lab/command.ts'
+import { someAddresses } from '../../lab/failover-objects.ts'
+import { rankingOf } from '../../src/plan/election.ts'
+import { buildLookScene, giveAddresses, SAID_MS, warningsOf } from './look-scene.ts'
+
+const nodes = ['node-1', 'node-2']
+const ownedBy = (node: string) =>
+  someAddresses(60).filter((ip) => rankingOf({ candidates: nodes, ads: [], ip })[0] === node)
+
+test('a silent machine, a filter on the switch and a router with proxy ARP are told apart', async () => {
+  const [taken = '', dark = '', healthy = ''] = ownedBy('node-1')
+  const proxied = ownedBy('node-2').slice(0, 4)
+  const scene = await buildLookScene({ nodes, addresses: [healthy, taken, dark, ...proxied] })
+  await giveAddresses(scene, 'visitor', [taken])
+  // The proxy ARP of Linux ignores questions without a sender address. With local routes it answers as other routers do.
+  await scene.host('client').run(['ip', '-batch', '-'], proxied.map((ip) => `route add local ${ip} dev lo`).join('\n'))
+  const filter = `chain in { type filter hook ingress device node-1 priority 0; arp saddr ip ${dark} drop; }`
+  await run(['nft', '-f', '-'], `table netdev switch { ${filter}; }`)
+  await scene.startAll()
+  await scene.speaker('node-1').said('"event":"proxyArp"', SAID_MS)
+  for (const event of ['addressConflict', 'addressDark'])
+    await scene.speaker('node-2').said(`"event":"${event}"`, SAID_MS)
+  assert.match(warningsOf(scene, 'node-1').join('\n'), new RegExp(`^proxyArp station ${scene.macOf('client')} [^\n]+$`))
+  assert.deepEqual(
+    warningsOf(scene, 'node-2').map((line) => line.split(';')[0]),
+    [
+      `addressConflict ${taken}: station ${scene.macOf('visitor')} answers for the address on interface eth0 of node-2`,
+      `addressDark ${dark}: node-1 should answer, but node-2 hears only the node's own address on interface eth0`,
+    ],
+  )
+  const learnt = await scene.host('visitor').run(['ip', '-4', 'neighbour'])
+  assert.equal(learnt.trim(), '', 'the machine that was asked has learnt nothing')
+})

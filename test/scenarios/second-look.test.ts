@@ -1,0 +1,206 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Whole speakers ask their link who answers for each address. In simulated time. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { decode } from '../../src/l2/arp.ts'
+import { formatIp } from '../../src/lib/ip.ts'
+import { createLog } from '../../src/lib/log.ts'
+import type { EventWrite } from '../../src/lib/object.ts'
+import type { LookReport } from '../../src/programs/daemon/look-report.ts'
+import { openLook } from '../../src/programs/speaker/look/open-look.ts'
+import { openStations } from '../../src/programs/speaker/look/open-stations.ts'
+import type { SecondLook } from '../../src/programs/speaker/look/second-look.ts'
+import { answerOf, SimAnswerPort } from '../sim/answer-port.ts'
+import type { SpeakerNode } from '../sim/speaker-node.ts'
+import { addressOf, type NodeSettings, SpeakerCluster, serviceObjects } from '../sim/speaker-node-cluster.ts'
+import { PlainMember } from '../sim/speaker-node-plain.ts'
+
+const STRANGER = '02:00:00:00:00:ff'
+
+/** Speakers that are in the network of the addresses, and look. */
+class Looking {
+  readonly cluster: SpeakerCluster
+  readonly looks: SecondLook[] = []
+  readonly questions: Readonly<{ ip: string; atMs: number; senderIp: number }>[] = []
+  readonly events: EventWrite[] = []
+  readonly reports: LookReport[] = []
+  /** Machines besides the speakers: for which addresses each answers, by its MAC address. */
+  readonly machines = new Map<string, (ip: string) => boolean>()
+  /** For which addresses the speakers and their nodes are not heard. */
+  isDropped: (ip: string) => boolean = () => false
+
+  constructor(cluster: SpeakerCluster) {
+    this.cluster = cluster
+  }
+
+  static async of(settings: readonly NodeSettings[], { services = 8, nodes = settings.length } = {}): Promise<Looking> {
+    const looking = new Looking(new SpeakerCluster({ nodes, services }))
+    const { cluster } = looking
+    for (const [number, each] of settings.entries()) {
+      const links = [{ name: 'eth0', addresses: [{ address: addressOf(number), prefixBits: 8 }] }]
+      looking.#equip(await cluster.add(number, { links, ...each }))
+    }
+    await cluster.start([])
+    for (const look of looking.looks) look.start()
+    return looking
+  }
+
+  /** The sum over all speakers, without zeros. */
+  get progress(): Record<string, number> {
+    const sums: Record<string, number> = {}
+    for (const [name, count] of this.looks.flatMap((look) => Object.entries(look.report().progress))) {
+      if (count > 0) sums[name] = (sums[name] ?? 0) + count
+    }
+    return sums
+  }
+
+  get said(): string[] {
+    return this.events.map(({ reason, message }) => `${reason} ${message}`)
+  }
+
+  #equip({ name, speaker, membership, links }: SpeakerNode): void {
+    const around = { membership, clock: this.cluster.clock, log: createLog('none') }
+    const openPort = () => new SimAnswerPort((frame) => this.#answers(name, frame))
+    const asking = openStations({ ...around, view: speaker.view, links, excludeInterfaces: [], openPort })
+    const look = openLook({ ...around, ...asking, speaker })
+    look.listen({ report: (report) => this.reports.push(report), event: (event) => this.events.push(event) })
+    this.looks.push(look)
+  }
+
+  #answers(asker: string, frame: Uint8Array): Uint8Array[] {
+    const { nodes, clock } = this.cluster
+    const [question, link] = [decode(frame), nodes[0]?.links.list()[0]]
+    assert.ok(!('malformed' in question) && link)
+    const ip = formatIp({ family: 'ipv4', bits: BigInt(question.targetIp) })
+    this.questions.push({ ip, atMs: clock.monotonicMs(), senderIp: question.senderIp })
+    const others = this.isDropped(ip) ? [] : nodes.filter(({ name }) => name !== asker)
+    const machines = [...this.machines].filter(([, has]) => has(ip))
+    return [
+      ...others.flatMap((node) => node.answersTo(frame)),
+      ...machines.flatMap(([mac]) => answerOf({ ...link, mac }, ip, frame) ?? []),
+    ]
+  }
+}
+
+test('a healthy cluster: all is seen, at most five times a second, and only the progress is written', async () => {
+  const looking = await Looking.of([{}, {}], { services: 200 })
+  const { cluster, questions } = looking
+  await cluster.advance(50_000)
+  assert.deepEqual([looking.progress, looking.reports], [{ seen: 200 }, []])
+  await cluster.advance(255_000)
+  assert.deepEqual([looking.reports.length, looking.events], [2, []])
+  assert.ok(questions.every(({ atMs }, at) => atMs - (questions[at - 5]?.atMs ?? Number.NEGATIVE_INFINITY) >= 1000))
+  assert.ok(questions.every(({ senderIp }) => senderIp === 0))
+
+  assert.ok(questions.length > 400 && questions.length < 200 + 2 * 40 * 5, 'each repeats up to 40 a minute')
+
+  const sinceMs = cluster.clock.monotonicMs()
+  const [added = ''] = cluster.addServices(1)
+  assert.ok(await cluster.until(() => questions.at(-1)?.ip === added, 60_000))
+  assert.ok(cluster.clock.monotonicMs() - sinceMs < 6000, 'a new address does not wait for the round')
+})
+
+test('a drain, a leave and a crash are no errors', async () => {
+  const looking = await Looking.of([{}, {}, {}, {}], { services: 40 })
+  const { cluster, looks } = looking
+  await cluster.advance(4000)
+  cluster.drain(0)
+  await cluster.advance(8000)
+  looks[3]?.stop()
+  await cluster.terminate(cluster.node(3))
+  await cluster.advance(3000)
+  looks[2]?.stop()
+  cluster.crash(cluster.node(2))
+  await cluster.advance(60_000)
+  looks.length = 2
+  assert.deepEqual([looking.said, looking.progress], [[], { seen: 40 }])
+})
+
+test('a speaker that may not announce an address asks for it', async () => {
+  const looking = await Looking.of([{}, {}], { services: 0 })
+  for (const each of serviceObjects('10.20.0.7', {}, { isLocal: true })) looking.cluster.api.put(each)
+  await looking.cluster.advance(5000)
+  assert.equal(looking.looks[1]?.report().progress.seen, 1)
+})
+
+test('nobody answers: the address is dark after three questions, until it is answered again', async () => {
+  const looking = await Looking.of([{}, {}])
+  looking.isDropped = (ip) => ip === '10.20.0.3'
+  assert.ok(await looking.cluster.until(() => looking.reports.length > 0, 15_000))
+  assert.match(looking.said.join('\n'), /^addressDark 10.20.0.3: node. should answer, but node. hears only [^\n]+$/)
+  const times = looking.questions.flatMap(({ ip, atMs }) => (ip === '10.20.0.3' ? atMs : []))
+  assert.deepEqual(
+    times.slice(1).map((atMs, at) => atMs - (times[at] ?? 0) >= 1000),
+    [true, true],
+  )
+  await looking.cluster.advance(60_000)
+  assert.deepEqual([looking.events.length, looking.reports.length], [1, 1], 'what lasts is told once')
+  looking.isDropped = () => false
+  assert.ok(await looking.cluster.until(() => looking.reports.at(-1)?.flaws.size === 0, 15_000))
+})
+
+test('a switch that drops such questions, or a single speaker: not checked from outside', async () => {
+  for (const settings of [[{}, {}], [{}]]) {
+    const looking = await Looking.of(settings)
+    looking.isDropped = () => true
+    await looking.cluster.advance(90_000)
+    assert.deepEqual([looking.said, looking.progress], [[], { inside: 8 }])
+  }
+})
+
+test('a silent machine has the address: an event, also from a single speaker, and the owner answers on', async () => {
+  for (const settings of [[{}, {}], [{}]]) {
+    const looking = await Looking.of(settings)
+    looking.machines.set(STRANGER, (ip) => ip === '10.20.0.3')
+    await looking.cluster.advance(15_000)
+    assert.match(looking.said.join('\n'), /^addressConflict 10.20.0.3: station 02:00:00:00:00:ff answers [^\n]+$/)
+    assert.ok(looking.cluster.isOwnedOnce())
+  }
+})
+
+test('a machine that answers for everything, also for the Nodes: one Warning from each asker, and no conflict', async () => {
+  const looking = await Looking.of([{}, {}], { services: 20, nodes: 3 })
+  looking.machines.set(STRANGER, () => true)
+  await looking.cluster.advance(90_000)
+  const said = looking.events.map(({ reason, object }) => `${reason} ${object.name}`)
+  assert.deepEqual([said.toSorted(), looking.progress], [['proxyArp node0', 'proxyArp node1'], { seen: 20 }])
+})
+
+test('the kernel of a node answers, too: both names, and strictARP', async () => {
+  const looking = await Looking.of([{}, {}, {}], { services: 20 })
+  looking.machines.set(looking.cluster.node(2).links.list()[0]?.mac ?? '', (ip) => ip.startsWith('10.20.'))
+  await looking.cluster.advance(20_000)
+  assert.ok(looking.said.length > 0)
+  for (const line of looking.said) assert.match(line, /node[01] answers, and node2 answers, too: .*strictARP/)
+})
+
+test('two rings: each names the other node, and the port or the key', async () => {
+  const [first, second] = [1, 2].map((byte) => new Uint8Array(16).fill(byte))
+  assert.ok(first && second)
+  const keys = await Looking.of([{ key: first }, { key: second }])
+  const port = await Looking.of([{}, {}])
+  port.cluster.cutOff(port.cluster.node(0))
+  for (const [looking, reason] of [
+    [keys, /with another key/],
+    [port, /open port 7946/],
+  ] as const) {
+    await looking.cluster.advance(45_000)
+    assert.deepEqual(looking.progress, { wrong: 16 })
+    for (const line of looking.said)
+      assert.match(line, /^otherNodeAnswers .*node. answers, too: its speaker is in another ring/)
+    for (const line of looking.said) assert.match(line, reason)
+  }
+})
+
+test("MetalLB's speaker in the ring: its answers are seen, and so is an address that it leaves unanswered", async () => {
+  const looking = await Looking.of([{}, {}], { services: 12, nodes: 3 })
+  const plain = await PlainMember.join(looking.cluster, 2)
+  const lost = looking.cluster.ips.find((ip) => plain.answers(ip))
+  looking.machines.set(
+    STRANGER,
+    (ip) => ip === plain.address || (ip.startsWith('10.20.') && ip !== lost && plain.answers(ip)),
+  )
+  await looking.cluster.advance(20_000)
+  assert.deepEqual(looking.progress, { seen: 11, wrong: 1 })
+  assert.match(looking.said.join('\n'), /^addressDark \S+ node2 should answer, .* MetalLB's speaker runs there[^\n]+$/)
+})
