@@ -1100,6 +1100,34 @@ spec:
               errorSummary:
                 description: What is wrong, one line for each failing condition.
                 type: string
+              networks:
+                description: Networks of the node, if its speaker is the first by
+                  name in them. No Service gets the first or the last address of such
+                  a network, or an address that is listed here, unless it asks for
+                  it.
+                items:
+                  description: One network.
+                  properties:
+                    gateways:
+                      description: The default gateways of the node in this network.
+                      items:
+                        type: string
+                      type: array
+                    nameServers:
+                      description: The name servers of the node in this network.
+                      items:
+                        type: string
+                      type: array
+                    nodeAddresses:
+                      description: The address of the node in this network.
+                      items:
+                        type: string
+                      type: array
+                    prefix:
+                      description: The network, such as 192.168.1.0/24.
+                      type: string
+                  type: object
+                type: array
               result:
                 description: Valid, Invalid, or Unknown before the first look at the
                   configuration.
@@ -1108,6 +1136,20 @@ spec:
                 - Invalid
                 - Unknown
                 type: string
+              strangers:
+                description: Free addresses of pools for which another machine answers.
+                  A Service gets them last.
+                items:
+                  description: One address.
+                  properties:
+                    address:
+                      description: The IP address.
+                      type: string
+                    mac:
+                      description: The MAC address that answers for it.
+                      type: string
+                  type: object
+                type: array
             type: object
         type: object
     served: true
@@ -2118,6 +2160,10 @@ rules:
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
     verbs: [list]
+  # To warn of pools in the network of the cluster IPs.
+  - apiGroups: [networking.k8s.io]
+    resources: [servicecidrs]
+    verbs: [list]
   # For metallb status and explain: which cluster gets the traffic of a Service that several clusters share.
   - apiGroups: [fleet.metallb.io]
     resources: [globalservices]
@@ -2294,7 +2340,6 @@ rules:
     verbs: [create]
   - apiGroups: [metallb.io]
     resources: [configurationstates]
-    resourceNames: [controller]
     verbs: [watch]
   - apiGroups: [metallb.io]
     resources: [configurationstates/status]

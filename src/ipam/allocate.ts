@@ -41,10 +41,13 @@ function allocateFromPool(ledger: Ledger, request: Request): Found {
 
 function allocateAutomatically(ledger: Ledger, request: Request): Found {
   const groups = automaticGroups(ledger.pools, request.service)
+  let lastChoice: Found | null = null
   for (const group of groups) {
     const found = choose(ledger, request, group)
-    if (found) return found
+    if (found?.ok && !hasStranger(ledger, found.bid.ips)) return found
+    lastChoice ??= found
   }
+  if (lastChoice) return lastChoice
   const candidates = groups.flat()
   const isFull = candidates.some((pool) => suits(ledger, request, pool))
   return isFull ? whyNothingFree(ledger, request, candidates) : whyNoneAutomatic(ledger, request, candidates)
@@ -52,18 +55,28 @@ function allocateAutomatically(ledger: Ledger, request: Request): Found {
 
 /**
  * The first of `pools` that offers what the families and their policy ask for. PreferDualStack takes one address of
- * each family if a pool has both, else one of the primary family, else one of the other.
+ * each family if a pool has both, else one of the primary family, else one of the other. A pool that has only
+ * addresses of strangers left comes after the others.
  */
 function choose(ledger: Ledger, request: Request, pools: readonly Pool[]): Found | null {
   const { service, terms, stack } = request
   const families = stack === null ? [] : familiesOf(stack)
   const primary = primaryOf(service.ipFamilies)
   let fallback: Bid | null = null
+  let lastChoice: Found | null = null
   for (const { name } of pools) {
     const ips = families.map((family) => ledger.firstUsable(name, family, terms)).filter((ip) => ip !== null)
-    if (ips.length === families.length) return { ok: true, bid: { pool: name, ips, terms } }
+    if (ips.length === families.length) {
+      const found = { ok: true, bid: { pool: name, ips, terms } } as const
+      if (!hasStranger(ledger, ips)) return found
+      lastChoice ??= found
+    }
     const better = fallback === null || (fallback.ips[0]?.family !== primary && ips[0]?.family === primary)
     if (ips.length > 0 && better) fallback = { pool: name, ips, terms }
   }
-  return fallback && service.ipFamilyPolicy === 'PreferDualStack' ? { ok: true, bid: fallback } : null
+  return lastChoice ?? (fallback && service.ipFamilyPolicy === 'PreferDualStack' ? { ok: true, bid: fallback } : null)
+}
+
+function hasStranger(ledger: Ledger, ips: Bid['ips']): boolean {
+  return ips.some((ip) => ledger.takenAt(ip)?.by === 'stranger')
 }

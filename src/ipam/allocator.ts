@@ -5,6 +5,7 @@
  * Dirty Services are converged in the order of `convergeInSteps`. Those that this wakes follow in the next pass.
  * What stands in the status of a Service that is not ours to decide on is reserved, and so given to nobody else.
  */
+
 import { isDeepStrictEqual } from 'node:util'
 import type { Model } from '../model/model.ts'
 import type { Pool } from '../model/pool.ts'
@@ -16,6 +17,7 @@ import { convergeInSteps } from './converge-all.ts'
 import { Ledger } from './ledger.ts'
 import { requestOf } from './request.ts'
 import { review, type ServiceEvent } from './review.ts'
+import type { TakenAddresses } from './taken.ts'
 import { Waiting } from './waiting.ts'
 
 /** A Service as its owner keeps it. The allocator records its decisions here. */
@@ -115,6 +117,11 @@ export class Allocator<One extends Applicant> {
     this.ledger.setPools(pools)
     for (const key of this.#foreign.keys()) this.#unnoticed.add(key)
     return true
+  }
+
+  /** Sets the addresses that something else than a Service has. No Service loses an address by that. */
+  avoid(taken: TakenAddresses): void {
+    this.#waiting.free(this.ledger.setTaken(taken))
   }
 
   /** There is no valid configuration yet: tells waiting Services what prevents one. The others keep their addresses. */

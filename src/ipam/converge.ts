@@ -15,15 +15,17 @@
  * convergence would remove the second address again. Cluster IPs without a family (row 7) keep only addresses that row
  * 8 admits. Row 10 is also for an address that a GlobalService asks for, and that the Service cannot have.
  */
-import { formatIp, otherFamily } from '../lib/ip.ts'
+
+import { formatIp, type Ip, otherFamily } from '../lib/ip.ts'
 import { isDeprecated, PREFIX, unknownAnnotations, WRITTEN } from '../model/annotations.ts'
 import type { Service } from '../model/service.ts'
 import { join } from '../model/wording.ts'
 import { allocate } from './allocate.ts'
 import type { Bid, Lease, Ledger } from './ledger.ts'
 import { FAMILY_NAME, notConfigured, quoted, type Refusal } from './refusal.ts'
-import { type Request, requestOf } from './request.ts'
+import { isOpen, type Request, requestOf } from './request.ts'
 import { allocationFailed, normal, type Review, review, type ServiceEvent, warning } from './review.ts'
+import { isServedBy, sentenceAbout } from './taken.ts'
 
 /** The annotation with the pool of a lease. It is written together with the addresses. */
 export const ALLOCATED_FROM_POOL = PREFIX + WRITTEN
@@ -100,7 +102,7 @@ function addSecond(ledger: Ledger, request: Request, kept: Bid): Step {
   if (second) {
     ledger.claim(key, { pool, ips: [...ips, second], terms })
     const event = normal('IPAllocated', `Assigned additional IP "${formatIp(second)}"`)
-    return { events: [event], refusal: null, waitsFor: [] }
+    return { events: [event, ...ofTaken(ledger, request, [second])], refusal: null, waitsFor: [] }
   }
   const { assigned, capacity } = ledger.fill(pool, family)
   const why = capacity === 0n ? `it has no ${FAMILY_NAME[family]} addresses` : `${assigned} of ${capacity} in use`
@@ -120,7 +122,16 @@ function allocateAnew(ledger: Ledger, request: Request): Step {
   }
   ledger.claim(key, found.bid)
   const event = normal('IPAllocated', `Assigned IP ${quoted(found.bid.ips)}`)
-  return { events: [event], refusal: null, waitsFor: secondFrom(ledger, request, found.bid) }
+  const events = [event, ...ofTaken(ledger, request, found.bid.ips)]
+  return { events, refusal: null, waitsFor: secondFrom(ledger, request, found.bid) }
+}
+
+/** The warning for a Service that has just got these addresses, if something else has one of them. */
+function ofTaken(ledger: Ledger, { service, wanted }: Request, ips: readonly Ip[]): readonly ServiceEvent[] {
+  const taken = ips.flatMap((ip) => ledger.takenAt(ip) ?? []).filter((one) => !isServedBy(one, service))
+  if (taken.length === 0) return []
+  const advice = isOpen(wanted) ? 'no other address was free, so add addresses to the pool' : 'ask for another address'
+  return [warning('addressTaken', `${join(taken.map(sentenceAbout), '; ')}; ${advice}`)]
 }
 
 function refused(key: string, refusal: Refusal): Pick<Verdict, 'events' | 'refusal'> {

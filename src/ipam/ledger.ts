@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from 'node:assert/strict'
 import { isDeepStrictEqual } from 'node:util'
 import { type Family, formatIp, type Ip, parseIp, sameIp } from '../lib/ip.ts'
 import type { Pool } from '../model/pool.ts'
 import { PoolIndex } from '../model/pool-index.ts'
 import { AddressLists } from './address-lists.ts'
-import { isBuggy } from './ranges.ts'
+import { isBuggy, UNBOUNDED } from './ranges.ts'
 import { Room } from './room.ts'
 import type { SharingConflict, Terms } from './sharing.ts'
+import type { Taken, TakenAddresses } from './taken.ts'
 
 /** The addresses of a Service, in canonical text and in the order of their assignment, all from one pool. */
 export type Lease = Readonly<{ pool: string; ips: readonly string[] }>
@@ -30,7 +32,7 @@ type Holding = Readonly<{ lease: Lease; ips: readonly Ip[]; terms: Terms }>
 /**
  * Records which Service holds which address. A ledger only books: review.ts and allocate.ts decide what a Service may
  * have. It has no clock and no I/O, and does not remember refusals. After a restart it is rebuilt from the status of
- * the Services. Every call except `setPools` and `counters` costs O(log n) in the number of Services.
+ * the Services. Every call except `setPools`, `setTaken` and `counters` costs O(log n) in the number of Services.
  */
 export class Ledger {
   #pools: readonly Pool[] = []
@@ -41,6 +43,7 @@ export class Ledger {
   #holdings = new Map<string, Holding>()
   /** Also addresses of no pool: a later pool may have them. */
   readonly #reserved = new AddressLists()
+  #taken: TakenAddresses = new Map()
 
   constructor(pools: readonly Pool[]) {
     this.setPools(pools)
@@ -64,6 +67,29 @@ export class Ledger {
       this.#enter(service, { ips, terms, lease: { pool: pool.name, ips: lease.ips } })
     }
     for (const { room, bits } of this.#placed(this.#reserved.addresses())) room.reserve(bits)
+    for (const address of this.#taken.keys()) this.#mark(address)
+  }
+
+  /** Sets all addresses that something else than a Service has. Leases stay. Returns the pools where room was freed. */
+  setTaken(taken: TakenAddresses): readonly string[] {
+    const before = this.#taken
+    if (taken === before) return []
+    this.#taken = taken
+    for (const address of taken.keys()) if (!before.has(address)) this.#mark(address)
+    const changed = before.entries().filter(([address, { what }]) => taken.get(address)?.what !== what)
+    return [...changed].flatMap(([address]) => this.#mark(address))
+  }
+
+  /** Who else than a Service has the address. */
+  takenAt(ip: Ip): Taken | undefined {
+    return this.#taken.get(formatIp(ip))
+  }
+
+  /** Returns the pool of the address, as a list. */
+  #mark(address: string): readonly string[] {
+    const placed = this.#placed([address])
+    for (const { room, bits } of placed) room.mark(bits, this.#taken.get(address))
+    return placed.map(({ pool }) => pool)
   }
 
   /** Sorted by name. */
@@ -108,13 +134,18 @@ export class Ledger {
     return this.#roomsOf(pool)[family].firstUsable(terms)
   }
 
+  /** The addresses of the pool that nothing has, in the order in which they are given. Read only as many as needed. */
+  freeIn(pool: string, family: Family): Generator<Ip> {
+    return this.#roomsOf(pool)[family].free()
+  }
+
   /** An address of the pool that others share under the same key, whether or not on these terms; null: there is none. */
   firstUnderKey(pool: string, family: Family, terms: Terms): Ip | null {
     return this.#roomsOf(pool)[family].firstUnderKey(terms)
   }
 
-  /** How many addresses of one family are assigned, and how many the pool has. */
-  fill(pool: string, family: Family): Readonly<{ assigned: bigint; capacity: bigint }> {
+  /** How many addresses of one family are assigned or withheld, and how many the pool has. */
+  fill(pool: string, family: Family): Pick<Room, 'assigned' | 'capacity' | 'withheld' | 'firstWithheld'> {
     return this.#roomsOf(pool)[family]
   }
 
@@ -182,9 +213,9 @@ export class Ledger {
       return {
         name,
         assignedIPv4: ipv4.assigned,
-        availableIPv4: ipv4.capacity - ipv4.assigned,
+        availableIPv4: ipv4.capacity - ipv4.assigned - ipv4.withheld,
         assignedIPv6: ipv6.assigned,
-        availableIPv6: ipv6.capacity - ipv6.assigned,
+        availableIPv6: ipv6.capacity - ipv6.assigned - (ipv6.capacity === UNBOUNDED ? 0n : ipv6.withheld),
       }
     })
   }

@@ -8,7 +8,7 @@ import assert from 'node:assert/strict'
 import { type Family, type Ip, WIDTH } from '../lib/ip.ts'
 import { widestIn } from '../lib/prefix.ts'
 import type { AddressBlock, Pool } from '../model/pool.ts'
-import { atOrBefore, first, firstIndex, insert, remove, type Tree } from './sorted-tree.ts'
+import { atOrBefore, entryAt, first, firstIndex, insert, remove, type Tree } from './sorted-tree.ts'
 
 /** The largest value of an int64 counter in the pool's status: "unbounded". */
 export const UNBOUNDED = 9223372036854775807n
@@ -87,6 +87,16 @@ export class FreeRanges {
       this.take(entry.key) // for good: it is never assigned, so it is never given back
     }
     return null
+  }
+
+  /** The free addresses that may be assigned, in order. Change nothing while reading them. */
+  *addresses(): Generator<bigint> {
+    for (let index = 0, entry = first(this.#intervals); entry !== null; entry = entryAt(this.#intervals, ++index)) {
+      for (let position = entry.key; position <= entry.value; position++) {
+        const bits = this.addressAt(position)
+        if (!(this.#skipsBuggy && isBuggy({ family: 'ipv4', bits }))) yield bits
+      }
+    }
   }
 
   /** Marks a free position as taken. */

@@ -42,12 +42,12 @@ export function whyNothingFree(ledger: Ledger, request: Request, pools: readonly
   if (unshared) return unshared
   const fills: Fill[] = suitable.flatMap((pool) =>
     familiesOf(stack).map((family) => {
-      const { assigned, capacity } = ledger.fill(pool.name, family)
+      const { assigned, capacity, withheld, firstWithheld } = ledger.fill(pool.name, family)
       const only = ledger.fill(pool.name, otherFamily(family)).capacity === 0n
-      return { pool: pool.name, family, only, assigned, capacity }
+      return { pool: pool.name, family, only, assigned, capacity, withheld, firstWithheld }
     }),
   )
-  const full = fills.filter(({ assigned, capacity }) => capacity > 0n && assigned >= capacity)
+  const full = fills.filter(({ assigned, capacity, withheld = 0n }) => capacity > 0n && assigned + withheld >= capacity)
   return no(poolExhausted(asked, full), namesOf(suitable))
 }
 

@@ -3,10 +3,12 @@
  * Why a Service gets no address. The codes are stable (docs/errors.md explains each one). A message keeps the words
  * that MetalLB's users grep for, names both sides, and ends with the smallest change that would help, if there is one.
  */
+
 import { type Family, formatIp, type Ip } from '../lib/ip.ts'
 import { alternatives, join, list, quote } from '../model/wording.ts'
 import type { Stack } from './family.ts'
 import type { SharingConflict, Terms } from './sharing.ts'
+import { sentenceAbout, type Taken } from './taken.ts'
 
 /** Refusals that another state of the pools could prevent. */
 export const POOL_REFUSALS = [
@@ -126,12 +128,24 @@ export function poolLacksFamily(pools: readonly string[], stack: Stack): Refusal
 }
 
 /** How full a pool is in one family; `only`: the pool has no other family. */
-export type Fill = Readonly<{ pool: string; family: Family; only: boolean; assigned: bigint; capacity: bigint }>
+export type Fill = Readonly<{
+  pool: string
+  family: Family
+  only: boolean
+  assigned: bigint
+  capacity: bigint
+  /** Addresses that something else than a Service has, and the first of them. */
+  withheld?: bigint
+  firstWithheld?: Taken | undefined
+}>
 
 /** The pools that could serve this Service are full; `asked` is the requested one, or empty. */
 export function poolExhausted(asked: string, fills: readonly Fill[]): Refusal {
-  const full = fills.map(({ pool, family, only, assigned, capacity }) => {
-    return `pool ${pool} is full${only ? '' : ` in ${FAMILY_NAME[family]}`}: ${assigned} of ${capacity} in use`
+  const full = fills.map(({ pool, family, only, assigned, capacity, withheld, firstWithheld }) => {
+    const others = firstWithheld
+      ? `, and ${withheld} taken, which a Service only gets if it asks (${sentenceAbout(firstWithheld)})`
+      : ''
+    return `pool ${pool} is full${only ? '' : ` in ${FAMILY_NAME[family]}`}: ${assigned} of ${capacity} in use${others}`
   })
   const where = asked === '' ? '' : ` in pool "${asked}"`
   return { code: 'poolExhausted', message: `no available IPs${where}: ${join(full, '; ')}` }

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from 'node:assert/strict'
 import type { Family, Ip } from '../lib/ip.ts'
 import type { Pool } from '../model/pool.ts'
 import { capacityOf, FreeRanges } from './ranges.ts'
 import { type SharingConflict, type Terms, Usage } from './sharing.ts'
 import { entryAt, first, firstIndex, insert, rankOf, remove, sizeOf, type Tree } from './sorted-tree.ts'
+import type { Taken } from './taken.ts'
 
 type Left = Readonly<{ position: bigint; ports: readonly string[]; isLast: boolean }>
 
@@ -17,6 +19,12 @@ export class Room {
   readonly #usages = new Map<bigint, Usage>()
   /** Addresses that are not free although they may have no user (`Ledger.reserve`). */
   readonly #reserved = new Set<bigint>()
+  /** Addresses that something else than a Service has (taken.ts). They are not in `#free`, even without a user. */
+  readonly #taken = new Map<bigint, Taken>()
+  /** The positions of those without a user that a stranger has. */
+  #lastChoices: Positions = null
+  /** The positions of the others without a user. */
+  #withheld: Positions = null
   #assigned = 0n
   /** By `key` of the terms, and once more by the sharing key alone (`anyTerms`). */
   readonly #shared = new Map<string, SharedAddresses>()
@@ -32,13 +40,47 @@ export class Room {
     return this.#assigned
   }
 
-  /** The first address in the order of the pool that is free, or in use by Services that share it on these terms. */
+  /** The number of addresses that are not assigned, and that no Service gets unless it asks for them. */
+  get withheld(): bigint {
+    return BigInt(sizeOf(this.#withheld))
+  }
+
+  /** Who has the first of these. */
+  get firstWithheld(): Taken | undefined {
+    const entry = first(this.#withheld)
+    return entry ? this.#taken.get(this.#free.addressAt(entry.key)) : undefined
+  }
+
+  /**
+   * The first address in the order of the pool that is free, or in use by Services that share it on these terms. If there
+   * is none, the first that a stranger has.
+   */
   firstUsable(terms: Terms): Ip | null {
     const free = this.#free.firstFree()
     const shared = this.#shared.get(terms.key)?.firstWithout(terms.ports) ?? null
-    const isOpen = shared !== null && !this.#reserved.has(this.#free.addressAt(shared))
-    const position = isOpen && (free === null || shared < free) ? shared : free
-    return position === null ? null : { family: this.family, bits: this.#free.addressAt(position) }
+    const isOpen = shared !== null && this.#isShareable(this.#free.addressAt(shared))
+    const position = isOpen && (free === null || shared < free) ? shared : (free ?? first(this.#lastChoices)?.key)
+    return position === undefined ? null : { family: this.family, bits: this.#free.addressAt(position) }
+  }
+
+  /** The free addresses, in the order in which they are given. */
+  *free(): Generator<Ip> {
+    for (const bits of this.#free.addresses()) yield { family: this.family, bits }
+  }
+
+  /** The Services of a name server share its address for TCP and UDP. */
+  #isShareable(bits: bigint): boolean {
+    const by = this.#taken.get(bits)?.by
+    return !this.#reserved.has(bits) && (by === undefined || by === 'stranger' || by === 'nameServer')
+  }
+
+  /** Sets who else has the address; undefined: nobody. A Service that uses it keeps it. */
+  mark(bits: bigint, taken: Taken | undefined): void {
+    const isUnused = !this.#usages.has(bits) && !this.#reserved.has(bits)
+    if (isUnused) this.#take(bits)
+    if (taken) this.#taken.set(bits, taken)
+    else this.#taken.delete(bits)
+    if (isUnused) this.#giveBack(bits)
   }
 
   /** The first address in use under the same sharing key, rather on equal terms; null: there is none. */
@@ -101,12 +143,20 @@ export class Room {
   }
 
   #take(bits: bigint): void {
-    this.#free.take(this.#free.positionOf(bits))
+    const position = this.#free.positionOf(bits)
+    const by = this.#taken.get(bits)?.by
+    if (by === undefined) this.#free.take(position)
+    else if (by === 'stranger') this.#lastChoices = remove(this.#lastChoices, position)
+    else this.#withheld = remove(this.#withheld, position)
     this.#assigned++
   }
 
   #giveBack(bits: bigint): void {
-    this.#free.giveBack(this.#free.positionOf(bits))
+    const position = this.#free.positionOf(bits)
+    const by = this.#taken.get(bits)?.by
+    if (by === undefined) this.#free.giveBack(position)
+    else if (by === 'stranger') this.#lastChoices = insert(this.#lastChoices, position, null)
+    else this.#withheld = insert(this.#withheld, position, null)
     this.#assigned--
   }
 

@@ -84,7 +84,7 @@ export class KubeSink implements ObjectSink {
   async writeStatus(write: StatusWrite): Promise<WriteOutcome> {
     const { kind, namespace, name } = write.object
     try {
-      const answer = kind === 'ConfigurationState' ? await this.#applyState(write) : await this.#patchStatus(write)
+      const answer = kind === 'ConfigurationState' ? await this.#applyKnown(write) : await this.#patchStatus(write)
       const resourceVersion = textAt(answer, 'metadata', 'resourceVersion')
       if (resourceVersion === '') return { type: 'written' }
       this.#options.versions.wrote(keyOf(kind, namespace, name), resourceVersion)
@@ -117,6 +117,17 @@ export class KubeSink implements ObjectSink {
       contentType: MERGE_PATCH,
       body: { metadata, ...statusIn(write) },
     })
+  }
+
+  /** A definition that somebody installs apart from the chart may be older, and then refuses the fields that it lacks. */
+  async #applyKnown(write: StatusWrite): Promise<unknown> {
+    try {
+      return await this.#applyState(write)
+    } catch (thrown) {
+      if (!(thrown instanceof KubeFault && thrown.message.includes('field not declared in schema'))) throw thrown
+      const { result, errorSummary, conditions } = write.status
+      return await this.#applyState({ ...write, status: { result, errorSummary, conditions } })
+    }
   }
 
   /** Only we write this object. So it is created if it is missing, and our status replaces the old one. */

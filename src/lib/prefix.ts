@@ -47,6 +47,16 @@ export function rangeOf({ family, first, prefixBits }: Cidr): Range {
   return { family, first, last: first + (1n << BigInt(WIDTH[family] - prefixBits)) - 1n }
 }
 
+/** Whether the address is inside the prefix. */
+export function contains({ family, first, prefixBits }: Cidr, ip: Ip): boolean {
+  return ip.family === family && mask(ip, prefixBits).bits === first
+}
+
+/** The range of this address alone. */
+export function rangeAt({ family, bits }: Ip): Range {
+  return { family, first: bits, last: bits }
+}
+
 /** Whether the ranges have an address in common. */
 export function overlap(a: Range, b: Range): boolean {
   return a.family === b.family && a.first <= b.last && b.first <= a.last

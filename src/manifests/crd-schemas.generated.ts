@@ -584,6 +584,35 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
           "errorSummary": {
            "type": "string"
           },
+          "networks": {
+           "type": "array",
+           "items": {
+            "type": "object",
+            "properties": {
+             "gateways": {
+              "type": "array",
+              "items": {
+               "type": "string"
+              }
+             },
+             "nameServers": {
+              "type": "array",
+              "items": {
+               "type": "string"
+              }
+             },
+             "nodeAddresses": {
+              "type": "array",
+              "items": {
+               "type": "string"
+              }
+             },
+             "prefix": {
+              "type": "string"
+             }
+            }
+           }
+          },
           "result": {
            "type": "string",
            "enum": [
@@ -591,6 +620,20 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
             "Invalid",
             "Unknown"
            ]
+          },
+          "strangers": {
+           "type": "array",
+           "items": {
+            "type": "object",
+            "properties": {
+             "address": {
+              "type": "string"
+             },
+             "mac": {
+              "type": "string"
+             }
+            }
+           }
           }
          }
         }

@@ -222,8 +222,26 @@ export type ConfigurationStateStatus = Readonly<{
   }>[]
   /** What is wrong, one line for each failing condition. */
   errorSummary?: string
+  /** Networks of the node, if its speaker is the first by name in them. No Service gets the first or the last address of such a network, or an address that is listed here, unless it asks for it. */
+  networks?: readonly Readonly<{
+    /** The default gateways of the node in this network. */
+    gateways?: readonly string[]
+    /** The name servers of the node in this network. */
+    nameServers?: readonly string[]
+    /** The address of the node in this network. */
+    nodeAddresses?: readonly string[]
+    /** The network, such as 192.168.1.0/24. */
+    prefix?: string
+  }>[]
   /** Valid, Invalid, or Unknown before the first look at the configuration. */
   result?: 'Valid' | 'Invalid' | 'Unknown'
+  /** Free addresses of pools for which another machine answers. A Service gets them last. */
+  strangers?: readonly Readonly<{
+    /** The IP address. */
+    address?: string
+    /** The MAC address that answers for it. */
+    mac?: string
+  }>[]
 }>
 
 /** Which clusters serve, and in which order. */

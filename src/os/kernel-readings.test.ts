@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { defaultLinkIn, listensIn, macIn, macOf } from './kernel-readings.ts'
+import { defaultLinkIn, gatewaysIn, listensIn, macIn, macOf, nameServersIn } from './kernel-readings.ts'
 
 const HEAD = 'Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT\n'
 const NETWORK = 'eth1\t0001A8C0\t00000000\t0001\t0\t0\t0\t00FFFFFF\t0\t0\t0\n'
@@ -18,6 +18,20 @@ const ROUTES: readonly (readonly [string, string, string | null])[] = [
 for (const [name, text, expected] of ROUTES) {
   test(`routes: ${name}`, () => assert.equal(defaultLinkIn(text), expected))
 }
+
+test('gateways are those of the default routes of both families', () => {
+  const [none, gateway] = ['0'.repeat(32), `20010db8${'0'.repeat(23)}1`]
+  const route6 = (bits: string, via: string) =>
+    `${none} ${bits} ${none} 00 ${via} 00000400 00000001 00000000 00000003 eth0\n`
+  const routes6 = route6('00', gateway) + route6('00', none) + route6('40', gateway)
+  assert.deepEqual(gatewaysIn(HEAD + NETWORK + byDefault('eth0', 100), routes6), ['192.168.1.1', '2001:db8::1'])
+  assert.deepEqual(gatewaysIn('', ''), [])
+})
+
+test('name servers are read without comments and zones', () => {
+  const text = '# nameserver 192.0.2.1\nsearch example\nnameserver 192.0.2.53 # ours\nnameserver\tfe80::1%eth0\n'
+  assert.deepEqual(nameServersIn(text), ['192.0.2.53', 'fe80::1'])
+})
 
 const CONNECTIONS = `  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode
    0: 00000000:00B3 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 33 1 0 100 0 0 10 0

@@ -1,9 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the kernel tells in text files about this network namespace (proc_net(5), ip-sysctl). */
 import { readFileSync } from 'node:fs'
+import { endianness } from 'node:os'
+import { formatIp } from '../lib/ip.ts'
+import { readIp } from '../lib/ip-bytes.ts'
 
 const FILTERS = '/proc/sys/net/ipv4/conf'
 const ROUTES = '/proc/net/route'
+const ROUTES_6 = '/proc/net/ipv6_route'
+/** In a Pod with the network of its host, the kubelet puts the name servers of the node there. */
+const RESOLVER = '/etc/resolv.conf'
 const NEIGHBOURS = '/proc/net/arp'
 const CONNECTIONS = ['/proc/net/tcp', '/proc/net/tcp6']
 const STRICT = 1
@@ -21,6 +27,31 @@ export function defaultLink(): string | null {
   return defaultLinkIn(read(ROUTES))
 }
 
+/** The default gateways and the name servers, as texts. */
+export function nodeSettings(): Readonly<Record<'gateways' | 'nameServers', readonly string[]>> {
+  return { gateways: gatewaysIn(read(ROUTES), read(ROUTES_6)), nameServers: nameServersIn(read(RESOLVER)) }
+}
+
+/**
+ * The gateways of default routes, from the texts of both tables. Other routes are left out: network plugins add one for
+ * each node.
+ */
+export function gatewaysIn(routes: string, routes6: string): readonly string[] {
+  const ipv4 = defaultRoutesIn(routes).map(([, , gateway = '']) => {
+    const bytes = Buffer.from(gateway, 'hex')
+    return readIp(endianness() === 'LE' ? bytes.toReversed() : bytes, 'ipv4')
+  })
+  const ipv6 = rowsOf(`no heading\n${routes6}`).flatMap(([, prefixBits, , , gateway = '']) => {
+    return prefixBits === '00' ? readIp(Buffer.from(gateway, 'hex'), 'ipv6') : []
+  })
+  return [...ipv4, ...ipv6].filter(({ bits }) => bits !== 0n).map(formatIp)
+}
+
+/** From the text of resolv.conf(5). */
+export function nameServersIn(resolver: string): readonly string[] {
+  return Array.from(resolver.matchAll(/^nameserver[ \t]+([\da-f.:]+)/gim), ([, address = '']) => address)
+}
+
 /** Whether a program listens on this TCP port. */
 export function isListenedOn(port: number): boolean {
   return CONNECTIONS.some((path) => listensIn(read(path), port))
@@ -33,8 +64,11 @@ export function macOf(ip: string): string | null {
 
 /** The same, from the text of the table of routes. Of several default routes, the one with the lowest metric counts. */
 export function defaultLinkIn(routes: string): string | null {
-  const rows = rowsOf(routes).filter(([, destination, , , , , , mask]) => destination === ANYWHERE && mask === ANYWHERE)
-  return rows.toSorted((a, b) => Number(a[6]) - Number(b[6]))[0]?.[0] ?? null
+  return defaultRoutesIn(routes).toSorted((a, b) => Number(a[6]) - Number(b[6]))[0]?.[0] ?? null
+}
+
+function defaultRoutesIn(routes: string): readonly (readonly string[])[] {
+  return rowsOf(routes).filter(([, destination, , , , , , mask]) => destination === ANYWHERE && mask === ANYWHERE)
 }
 
 /** The same, from the text of a table of connections. */

@@ -23,6 +23,17 @@ export class NodeNetworks {
     }
   }
 
+  /** Whether the node has said that it is in exactly this network. */
+  has(node: string, { family, first, prefixBits }: Cidr): boolean {
+    const hostBits = BigInt(WIDTH[family] - prefixBits)
+    return (
+      this.#tables[family]
+        .get(hostBits)
+        ?.get(first >> hostBits)
+        ?.has(node) ?? false
+    )
+  }
+
   /** Tells for any node whether one of its networks contains `ip`. Costs one look-up for each length of prefix in use. */
   around({ family, bits }: Ip): (node: string) => boolean {
     const found: ReadonlySet<string>[] = []

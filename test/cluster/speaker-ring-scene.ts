@@ -48,12 +48,12 @@ export class RingScene {
   }
 
   /** All but Services and speakers. The Nodes' addresses are those of another network, which only Pods know better. */
-  static async open(): Promise<RingScene> {
+  static async open(flags: Readonly<Record<string, string>> = {}): Promise<RingScene> {
     ip('link', 'set', 'lo', 'up')
     const [client] = await buildNetwork([PLANS.client, PLANS['node-1'], PLANS['node-2']])
     assert.ok(client)
     ip('address', 'add', `${SERVER}/24`, 'dev', 'switch')
-    const server = await startApiServer({ address: SERVER })
+    const server = await startApiServer({ address: SERVER, flags })
     await applyCrds(server.client)
     await apply(server.client, [namespace(), ...installation('rights')])
     await apply(server.client, [pool('lan', '192.0.2.0/24'), metallb('L2Advertisement', 'lan', {})])

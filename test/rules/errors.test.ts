@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Every code that a user can meet has one section in docs/errors.md, and every section has a code. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { GLOBAL_SERVICE_CODES } from '../../src/fleet/parse-global-service.ts'
 import { MEMBER_CODES } from '../../src/fleet/problems.ts'
 import { SERVICE_CODES } from '../../src/fleet/service-problems.ts'
 import { REFUSAL_CODES } from '../../src/ipam/refusal.ts'
+import { ADDRESS_TAKEN } from '../../src/ipam/taken.ts'
 import { MANIFEST_CODES } from '../../src/manifests/codes.ts'
 import { SCHEMA_CODES } from '../../src/manifests/schema.ts'
 import { MODEL_CODES } from '../../src/model/codes.ts'
@@ -33,6 +35,7 @@ const LISTS = {
   SCHEMA_CODES,
   CHECK_CODES,
   WEBHOOK_CODES,
+  TAKEN_CODES: [ADDRESS_TAKEN],
   CONFIGURATION_CODES: [HELD_BACK],
   NODE_CODES: Object.keys(NODE_CODES),
   DOCTOR_CODES,

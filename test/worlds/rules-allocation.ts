@@ -76,8 +76,8 @@ export const ALLOCATION_RULES = [
     [
       'dual-from-one-pool',
       'RequireDualStack takes both addresses from one pool or none',
-      "return fallback && service.ipFamilyPolicy === 'PreferDualStack' ?",
-      'return fallback ?',
+      "(fallback && service.ipFamilyPolicy === 'PreferDualStack' ?",
+      '(fallback ?',
     ],
     [
       'single-stack-with-two',
@@ -88,8 +88,8 @@ export const ALLOCATION_RULES = [
     [
       'prefer-both',
       'PreferDualStack goes past a pool with one family to one with both',
-      'if (ips.length === families.length) return',
-      'if (ips.length > 0) return',
+      'if (ips.length === families.length) {',
+      'if (ips.length > 0) {',
     ],
     [
       'prefer-primary',
@@ -336,8 +336,8 @@ export const ALLOCATION_RULES = [
     [
       'first-shared',
       'of what may be shared and what is free, the first address in order is given',
-      'isOpen && (free === null || shared < free) ? shared : free',
-      'free ?? shared',
+      'isOpen && (free === null || shared < free) ? shared : (free ??',
+      '(free ?? shared ??',
     ],
     [
       'counted-once',
@@ -348,7 +348,7 @@ export const ALLOCATION_RULES = [
     [
       'deleted-frees',
       'the address of a deleted Service goes to one that waits',
-      'this.#free.giveBack(this.#free.positionOf(bits))',
+      'this.#free.giveBack(position)',
       'void bits',
     ],
   ]),

@@ -185,12 +185,7 @@ export const CONTROLLER_RULES = [
       'const second = ledger.firstUsable(pool, family, terms)',
       'const second = ledger.pools.map(({ name }) => ledger.firstUsable(name, family, terms)).find((ip) => ip) ?? null',
     ],
-    [
-      '12-event-added',
-      'a second address has an event',
-      'return { events: [event], refusal: null, waitsFor: [] }',
-      'return { events: [], refusal: null, waitsFor: [] }',
-    ],
+    ['12-event-added', 'a second address has an event', '[event, ...ofTaken(ledger, request, [second])]', '[]'],
     [
       '12-event-failed',
       'no room for the second address has an event and is no refusal',
@@ -200,7 +195,7 @@ export const CONTROLLER_RULES = [
     [
       '13-event-assigned',
       'a new address has an event',
-      'return { events: [event], refusal: null, waitsFor: secondFrom(ledger, request, found.bid) }',
+      'return { events, refusal: null, waitsFor: secondFrom(ledger, request, found.bid) }',
       'return { events: [], refusal: null, waitsFor: secondFrom(ledger, request, found.bid) }',
     ],
     [

@@ -75,10 +75,7 @@ describe('the hunt', () => {
   })
 
   test('catches what ends in a failed assertion', async () => {
-    assert.equal(
-      await hunted({ ...mutant, find: 'this.#free.take(this.#free.positionOf(bits))', replace: '' }),
-      'deleted',
-    )
+    assert.equal(await hunted({ ...mutant, find: 'this.#free.take(position)', replace: 'void position' }), 'deleted')
   })
 
   test('takes a mutant that is no program for a mistake in its row', async () => {

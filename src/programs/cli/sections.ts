@@ -11,7 +11,12 @@ export type ScreenSection = Readonly<{
   items: readonly Item[]
   rest?: readonly string[]
 }>
-export type Item = Readonly<{ head: string; sentences: readonly string[] }>
+export type Item = Readonly<{
+  head: string
+  sentences: readonly string[]
+  /** Stays in one line, so that it can be copied. */
+  command?: string
+}>
 
 /** Most items of a section, so that all of it stays on one screen. */
 const MOST_ITEMS = 8
@@ -23,9 +28,10 @@ export function screenWith(headline: string, sections: readonly ScreenSection[],
   const texts = sorted.map(({ title, summary, items, rest = [] }) => {
     const shown = items
       .slice(0, MOST_ITEMS)
-      .flatMap(({ head, sentences }) => [
+      .flatMap(({ head, sentences, command }) => [
         paint('bad', `  ${printable(head)}`),
         ...sentences.flatMap((sentence) => wrapped(printable(sentence), { width, indent: 6 })),
+        ...(command === undefined ? [] : [`      ${printable(command)}`]),
       ])
     const left = items.length - MOST_ITEMS
     const more = left > 0 ? [`  and ${left} more: -o json has all`] : []

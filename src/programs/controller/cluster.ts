@@ -97,7 +97,7 @@ export async function openCluster(flags: ControllerFlags, log: Log): Promise<Con
     const { consultDoctor } = await import('./doctor/doctor.ts')
     const secretName = flags['disable-cert-rotation'] ? '' : flags['webhook-secret']
     const webhooks = flags['webhook-mode'] === 'disabled' ? null : { secretName, certificateEndMs }
-    return await consultDoctor(view, { ...place, barred, webhooks })
+    return await consultDoctor(view, { ...place, barred, webhooks, cluster })
   }
   const leader = () => replica.leader
   return { api, namespace, source: passwords, sink, keeper, ...readers, leader, cluster, doctor, join }
@@ -135,7 +135,7 @@ function dutiesOf(controller: Controller, { replica, passwords, retiring, ...pla
   }
 }
 
-/** The objects that the model reads, and those whose status the controller writes. */
+/** The objects that the model reads, those whose status the controller writes, and what speakers know of networks. */
 function wantedIn(namespace: string): readonly WatchedResource[] {
   return [
     { resource: SERVICES },
@@ -143,6 +143,6 @@ function wantedIn(namespace: string): readonly WatchedResource[] {
     // Helm stores each release in a Secret of 100 kB, and keeps ten of them.
     { resource: SECRETS, namespace, fieldSelector: 'type!=helm.sh/release.v1' },
     ...configurationIn(namespace),
-    { resource: CONFIGURATION_STATES, namespace, fieldSelector: 'metadata.name=controller', optional: true },
+    { resource: CONFIGURATION_STATES, namespace, optional: true },
   ]
 }

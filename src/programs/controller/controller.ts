@@ -7,6 +7,7 @@
  */
 
 import type { PoolCounters } from '../../ipam/ledger.ts'
+import type { TakenAddresses } from '../../ipam/taken.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { Fault } from '../../lib/fault.ts'
 import type { Log } from '../../lib/log.ts'
@@ -26,6 +27,7 @@ import { AnnouncedConditions } from './announced.ts'
 import type { AnnouncedBy, AnnouncementWatch, AnnouncerHooks, SessionsDown } from './announcers.ts'
 import { unlessHeldBack } from './diagnose.ts'
 import type { Keeper } from './keeper.ts'
+import { KnownNetworks } from './known-networks.ts'
 import { type PacedStatus, peerStatuses } from './paced-statuses.ts'
 import type { RivalsOptions } from './rivals.ts'
 import { Services } from './services.ts'
@@ -78,6 +80,8 @@ export type ControllerView = Readonly<{
   statuses: Pick<Statuses, 'get'>
   services: Pick<Services, 'values' | 'get' | 'foreign'>
   allocations: Allocations
+  /** The addresses that something else than a Service has. */
+  taken(): TakenAddresses
 }>
 
 export class Controller {
@@ -86,6 +90,7 @@ export class Controller {
   readonly #services: Services
   readonly #statuses: Statuses
   readonly #allocations: Allocations
+  readonly #networks: KnownNetworks
   readonly #loop = new Loop(() => this.#turn())
   readonly #problemLog: ProblemLog
   readonly #announced: AnnouncedConditions | null
@@ -107,6 +112,7 @@ export class Controller {
     this.#services = new Services(options)
     this.#statuses = new Statuses(namespace)
     this.#allocations = new Allocations(options.clock)
+    this.#networks = new KnownNetworks({ ...options, onChange: () => this.#loop.poke() })
     this.#problemLog = new ProblemLog(log, (problem) => source.locate(problem))
     this.#isDue = options.standby !== true
     this.#announced = options.announcements ? this.#announcedConditions(options.announcements) : null
@@ -177,6 +183,7 @@ export class Controller {
       configuration: this.#configuration,
       services: this.#services,
       allocations: this.#allocations,
+      taken: () => this.#networks.taken(this.#configuration.model?.nodes),
     }
   }
 
@@ -195,6 +202,7 @@ export class Controller {
     await this.#options.source.stop()
     await this.#loop.idle()
     this.#loop.close()
+    this.#networks.close()
     this.#announced?.stopLeading()
     await this.#term?.close()
   }
@@ -227,6 +235,7 @@ export class Controller {
     const { model } = this.#configuration
     if (!this.#term) return
     this.#options.keeper?.keep(this.#configuration.valid)
+    this.#term.avoid(this.#networks.taken(model?.nodes))
     if (model)
       this.#term.configure(model, model.heldPools.length === 0 ? '' : obstacleTo('pools', this.#configuration.problems))
     yield* model ? this.#term.work() : this.#term.postpone(this.#configuration.obstacle(null, ['pools']) ?? '')
@@ -234,6 +243,7 @@ export class Controller {
 
   #take(event: ObjectEvent): void {
     this.#statuses.take(event)
+    this.#networks.take(event)
     if (this.#configuration.apply(event)) return
     const change = this.#services.take(event)
     if (!change) return

@@ -14,6 +14,7 @@ import { Controller } from './controller.ts'
 import { controllerDocuments } from './documents.ts'
 import { registerAllocatorMetrics, registerServiceMetrics, registerWebhookMetrics } from './metrics.ts'
 import { NO_CLUSTER } from './questions/cluster-reader.ts'
+import { occupiedIn } from './questions/occupied.ts'
 import { holdersIn } from './services.ts'
 import type { Webhooks, WebhooksOptions } from './webhooks/webhooks.ts'
 
@@ -64,7 +65,8 @@ async function openController(
   const examine = doctor && (() => doctor(view, webhooks?.expiresAtMs() ?? null))
   const documents = controllerDocuments({ view, history, leader, cluster, doctor: examine, clock })
   Object.assign(shown, { documents, api })
-  webhooks = await openWebhooks(flags, environment, { ...daemon, holders: (pool) => holdersIn(view, pool) })
+  const known = { holders: (pool: string) => holdersIn(view, pool), occupied: () => occupiedIn(view, cluster) }
+  webhooks = await openWebhooks(flags, environment, { ...daemon, ...known })
   if (webhooks) registerWebhookMetrics(metrics, webhooks)
   return { controller, webhooks }
 }
@@ -100,7 +102,7 @@ function expectStart(flags: ControllerFlags, { isInCluster, readiness }: DaemonB
 async function openWebhooks(
   flags: ControllerFlags,
   { api, namespace }: ControllerEnvironment,
-  { log, readiness, holders }: DaemonBase & Pick<WebhooksOptions, 'holders'>,
+  { log, readiness, holders, occupied }: DaemonBase & Required<Pick<WebhooksOptions, 'holders' | 'occupied'>>,
 ): Promise<Webhooks | null> {
   if (!api || flags['webhook-mode'] === 'disabled') return null
   const { startWebhooks, WEBHOOK_PORT } = await import('./webhooks/webhooks.ts')
@@ -117,6 +119,7 @@ async function openWebhooks(
     port: WEBHOOK_PORT,
     readiness,
     holders,
+    occupied,
   })
 }
 

@@ -6,10 +6,12 @@
  * All decisions are made in one place (ipam/allocator.ts), synchronously; the writer carries them out and never delays
  * them. If a write fails because its object is outdated, the newer object is decided on again.
  */
+
 import { Allocator, type Decision, type Notice } from '../../ipam/allocator.ts'
 import { ALLOCATED_FROM_POOL, type Verdict } from '../../ipam/converge.ts'
 import type { PoolCounters } from '../../ipam/ledger.ts'
 import { type ServiceEvent, warning } from '../../ipam/review.ts'
+import type { TakenAddresses } from '../../ipam/taken.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import type { LogFields } from '../../lib/log-fields.ts'
@@ -148,6 +150,11 @@ export class Term {
     this.#orphans?.configured()
     const { services, log } = this.#options
     log.info('configuration in use', { details: { pools: model.pools.length, services: services.size } })
+  }
+
+  /** Sets the addresses that something else than a Service has. */
+  avoid(taken: TakenAddresses): void {
+    this.#allocator.avoid(taken)
   }
 
   /** Without a configuration, tells the waiting Services what is wrong. */

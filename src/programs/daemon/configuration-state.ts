@@ -12,6 +12,8 @@ type Saying = Readonly<{
   type: string
   summary: string
   findings?: readonly Finding[]
+  /** Further fields of the status. An empty list is left out. */
+  lists?: Readonly<Record<string, readonly unknown[]>>
   said: Fields | null
   wallMs: number
 }>
@@ -20,7 +22,14 @@ type Saying = Readonly<{
  * The status that a ConfigurationState should have (metallb-crds); null if it is unchanged. `lastTransitionTime` is the
  * time of the transition; MetalLB writes the time of its last check. A finding has a condition as long as it lasts.
  */
-export function nextConfigurationState({ type, summary, findings = [], said, wallMs }: Saying): Fields | null {
+export function nextConfigurationState({
+  type,
+  summary,
+  findings = [],
+  lists = {},
+  said,
+  wallMs,
+}: Saying): Fields | null {
   const isValid = summary === ''
   const main = {
     type,
@@ -35,7 +44,8 @@ export function nextConfigurationState({ type, summary, findings = [], said, wal
     const lastTransitionTime = typeof since === 'string' ? since : `${new Date(wallMs).toISOString().slice(0, 19)}Z`
     return { ...condition, lastTransitionTime }
   })
-  const next = { result: isValid ? 'Valid' : 'Invalid', errorSummary: summary, conditions }
+  const filled = Object.fromEntries(Object.entries(lists).filter(([, items]) => items.length > 0))
+  const next = { result: isValid ? 'Valid' : 'Invalid', errorSummary: summary, conditions, ...filled }
   return isDeepStrictEqual(next, { errorSummary: '', ...said }) ? null : next
 }
 

@@ -13,7 +13,7 @@ export type Finding = Readonly<{
 }>
 
 /** Our sentences end with the command, so that events, conditions and logs have it, too. */
-const BEFORE_COMMAND = ': run '
+export const BEFORE_COMMAND = ': run '
 
 /** Returns the finding as one sentence. */
 export function sentenceFor({ message, fix }: Pick<Finding, 'message' | 'fix'>): string {

@@ -7,6 +7,7 @@ export type PageTone = 'bad' | 'warn' | 'quiet' | 'fine'
 /** A mark that differs in its form, not only in its colour. */
 export const STATES: Readonly<Record<ServiceState, Readonly<{ word: string; mark: string; tone: PageTone }>>> = {
   pending: { word: 'no address', mark: '✕', tone: 'bad' },
+  taken: { word: 'has a taken address', mark: '✕', tone: 'bad' },
   silent: { word: 'not announced', mark: '✕', tone: 'bad' },
   disputed: { word: 'others answer for it', mark: '✕', tone: 'bad' },
   elsewhere: { word: 'served by other clusters', mark: '○', tone: 'quiet' },

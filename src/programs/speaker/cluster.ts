@@ -3,6 +3,7 @@
  * The speaker in a cluster. It announces by the last known state of the API server, as soon as it has received it and
  * even while the server is away. Writes to the API server come later (status/reports.ts).
  */
+
 import { statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { KubeApi } from '../../kube/api.ts'
@@ -26,6 +27,7 @@ import { configurationIn, type OpenApi, openApi } from '../daemon/open-api.ts'
 import { findOwnPod } from '../daemon/own-pod.ts'
 import type { SpeakerFlags } from '../flags/daemon-flags.ts'
 import type { Conflicts } from './layer2/conflicts.ts'
+import { openAdvance } from './look/open-advance.ts'
 import type { SecondLook } from './look/second-look.ts'
 import type { Stations } from './look/stations.ts'
 import { lookAtNode } from './node/look-at-node.ts'
@@ -99,17 +101,21 @@ export async function openCluster(flags: SpeakerFlags, daemon: DaemonBase): Prom
     const { speaker } = parts
     const reports = openReports(parts, { ...place, kube, flags })
     const check = checkNode(parts, reports)
+    const advance = openAdvance(parts, (surrounding) => reports.surrounded(surrounding))
     const start = async () => {
       await fresh
       await speaker.recall() // it may have started without the API server
       await speaker.settled()
       const owner = await findOwnPod({ ...place, podName, search }, signal)
       podName = owner?.name ?? podName
-      if (!signal.aborted) await reports.begin(owner)
+      if (signal.aborted) return
+      advance.start()
+      await reports.begin(owner)
     }
     const stop = async () => {
       stopping.abort()
       check.close()
+      advance.close()
       await reports.stop()
     }
     return { start, stop }
@@ -161,14 +167,8 @@ function openReports(parts: Reported, { kube, flags, ...place }: Told): Reports 
 function checkNode(parts: Reported, reports: Reports): NodeCheck {
   const { speaker, membership, routing, links } = parts
   const check = new NodeCheck({ clock, look: () => lookAtNode(parts), tell: (findings) => reports.found(findings) })
-  const { observer } = reports
-  speaker.observe({
-    ...observer,
-    problems: (problems) => {
-      observer.problems(problems)
-      check.changed()
-    },
-  })
+  speaker.observe(reports.observer)
+  speaker.observe({ problems: () => check.changed() })
   routing.onSession((news) => {
     reports.session(news)
     if (news.type !== 'failed') check.changed()

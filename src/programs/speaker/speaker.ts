@@ -205,6 +205,11 @@ export class Speaker {
     return this.#configuration.uidOf(object)
   }
 
+  /** The Services that this speaker knows. */
+  get services(): Pick<Catalog, 'get' | 'keys'> {
+    return this.#catalog
+  }
+
   /** The current state, for metrics and documents. */
   get view(): SpeakerView {
     const { node } = this.#options

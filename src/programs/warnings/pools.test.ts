@@ -58,6 +58,11 @@ const NETWORKS: readonly Case[] = [
     [pool('a', ['10.95.0.0-10.96.0.0'])],
     ['IPAddressPool/a spec.addresses[0] poolOverlapsNetwork'],
   ],
+  [
+    'a pool in the podCIDR of a Node',
+    [pool('a', ['172.20.1.0/28']), core('Node', 'n', { spec: { podCIDR: '172.20.1.0/24' } })],
+    ['IPAddressPool/a spec.addresses[0] poolOverlapsNetwork'],
+  ],
   ['a range right before it', [pool('a', ['10.95.0.0-10.95.255.255'])], []],
   ['a range right behind it', [pool('a', ['10.112.0.0/16'])], []],
 ]

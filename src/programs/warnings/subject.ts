@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Input of the rules of `check`, and helpers for their messages. */
+
 import type { MemberCode } from '../../fleet/problems.ts'
 import type { RefusalCode } from '../../ipam/refusal.ts'
+import type { Taken } from '../../ipam/taken.ts'
 import { type KubeObject, refOf } from '../../lib/object.ts'
 import type { Range } from '../../lib/prefix.ts'
 import type { Problem } from '../../lib/problem.ts'
@@ -10,7 +12,7 @@ import type { Reporter } from '../../model/report.ts'
 import type { Service } from '../../model/service.ts'
 import type { CheckCode } from './codes.ts'
 
-/** A network of --pod-network or --service-network. */
+/** A network of Pods or of cluster IPs. */
 export type ClusterNetwork = Readonly<{ use: 'Pod' | 'Service'; text: string; range: Range }>
 
 export type Subject = Readonly<{
@@ -22,6 +24,8 @@ export type Subject = Readonly<{
   /** The other readable Services: LoadBalancers of other classes, and any with spec.externalIPs. */
   others?: readonly Service[]
   networks: readonly ClusterNetwork[]
+  /** Addresses that no pool should contain. */
+  taken: readonly Taken[]
   /** Kinds with an object that could not be used. If an object of such a kind seems missing, it may only be invalid. */
   unusable: ReadonlySet<string>
 }>

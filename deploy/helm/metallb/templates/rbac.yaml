@@ -22,6 +22,10 @@ rules:
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
     verbs: [list]
+  # To warn of pools in the network of the cluster IPs.
+  - apiGroups: [networking.k8s.io]
+    resources: [servicecidrs]
+    verbs: [list]
   # For metallb status and explain: which cluster gets the traffic of a Service that several clusters share.
   - apiGroups: [fleet.metallb.io]
     resources: [globalservices]
@@ -168,7 +172,6 @@ rules:
     verbs: [create]
   - apiGroups: [metallb.io]
     resources: [configurationstates]
-    resourceNames: [controller]
     verbs: [watch]
   - apiGroups: [metallb.io]
     resources: [configurationstates/status]

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Collects all problems in a set of files, each once and with its place. */
+import { takenAddresses } from '../../../ipam/taken.ts'
 import { keyOfRef } from '../../../lib/object.ts'
 import type { Problem } from '../../../lib/problem.ts'
 import { listAt, textAt } from '../../../lib/unchecked.ts'
@@ -8,6 +9,7 @@ import type { ManifestObjects } from '../../../manifests/objects.ts'
 import { draftModel } from '../../../model/load.ts'
 import { handles, parseService, type Service } from '../../../model/service.ts'
 import { advertisementWarnings } from '../../warnings/advertisements.ts'
+import { clusterNetworksIn } from '../../warnings/overlaps.ts'
 import { poolWarnings } from '../../warnings/pools.ts'
 import { selectorWarnings } from '../../warnings/selectors.ts'
 import type { CheckRule, ClusterNetwork, Subject } from '../../warnings/subject.ts'
@@ -52,7 +54,9 @@ export function collectProblems(files: ManifestObjects, options: CollectOptions)
     .filter(isOurs)
     .map((service) => withFleetAddress(service, globalServices))
     .toSorted((a, b) => (a.key < b.key ? -1 : 1))
-  const subject: Subject = { draft, objects, services, others, networks: options.networks, unusable }
+  const networks = [...options.networks, ...clusterNetworksIn(objects)]
+  const taken = [...takenAddresses(draft.model.nodes.values()).values()]
+  const subject: Subject = { draft, objects, services, others, networks, taken, unusable }
   const warnings = RULES.flatMap((rule) => [...rule(subject)])
   const ofConfiguration = draft.problems.filter((problem) => !isFollowOn(problem, subject))
   const found = [...ofConfiguration, ...parsed.problems, ...globalServices.problems, ...warnings]

@@ -3,14 +3,17 @@
  * The controller's part of a step: which Service holds which address. As in a running controller, one allocator serves
  * all steps. In each step it gets the current Services and decides on all of them.
  */
+
 import { Allocator, type Applicant } from '../../../ipam/allocator.ts'
 import { ALLOCATED_FROM_POOL, withHolding } from '../../../ipam/converge.ts'
 import type { Ledger, PoolCounters } from '../../../ipam/ledger.ts'
 import type { Refusal } from '../../../ipam/refusal.ts'
 import type { ServiceEvent } from '../../../ipam/review.ts'
+import { takenAddresses } from '../../../ipam/taken.ts'
 import { formatIp, parseIp } from '../../../lib/ip.ts'
 import type { KubeObject } from '../../../lib/object.ts'
 import type { Model } from '../../../model/model.ts'
+import type { KnownNetwork } from '../../../model/network.ts'
 import { handles, listedPart, type Service } from '../../../model/service.ts'
 import { holdingOf } from '../../controller/holding.ts'
 import { standInFor } from '../../controller/services.ts'
@@ -38,6 +41,7 @@ type Present = { readonly object: KubeObject; service: Service }
 
 export class Assigner {
   readonly #classes: readonly string[]
+  readonly #networks: readonly KnownNetwork[]
   /** The Services that we handle, and stand-ins for those that cannot be read. */
   readonly #drafts = new Map<string, Draft>()
   /** Keys of the LoadBalancers of other classes. */
@@ -46,8 +50,9 @@ export class Assigner {
   /** The Services after the previous step. */
   #before: ReadonlyMap<string, Present> = new Map()
 
-  /** `classes` is the value of --lb-class. */
-  constructor(classes: readonly string[]) {
+  /** `classes` is the value of --lb-class; `networks` are those of --networks. */
+  constructor(classes: readonly string[], networks: readonly KnownNetwork[] = []) {
+    this.#networks = networks
     this.#classes = classes
   }
 
@@ -60,6 +65,7 @@ export class Assigner {
   step(cluster: Cluster, { model, obstacle }: Readonly<{ model: Model | null; obstacle: string }>): Assignment {
     const there = this.#carryOver(cluster)
     this.#enter(there.values(), cluster)
+    this.#allocator.avoid(takenAddresses(model?.nodes.values() ?? [], this.#networks))
     if (model) this.#allocator.configure(model, obstacle)
     for (const decision of model ? this.#allocator.work() : this.#allocator.postpone(obstacle)) {
       if (!decision) continue

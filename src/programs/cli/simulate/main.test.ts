@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The program as a process, as a shell or a CI job runs it. */
+
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { core, node, pool } from '../../../../test/model/objects.ts'
 import { simulateArguments } from '../../../../test/worlds/simulate.ts'
 import { Fault } from '../../../lib/fault.ts'
 import { answer } from './main.ts'
@@ -34,6 +36,17 @@ test('stdin is read for -, and called - in problems', () => {
     problems.map(({ file, line }) => [file, line]),
     [['-', 13]],
   )
+})
+
+test("a Service gets neither a Node's address, nor the first of a network of --networks", () => {
+  const objects = [
+    node('n1', {}, { addresses: [{ type: 'InternalIP', address: '192.0.2.1' }] }),
+    pool('lan', ['192.0.2.0/24']),
+    core('Service', 'web', { spec: { type: 'LoadBalancer', ports: [{ port: 80 }] } }),
+  ]
+  const input = objects.map((object) => JSON.stringify(object)).join('\n---\n')
+  const { services } = JSON.parse(simulate(['-', '--networks', 'n1=192.0.2.0/24'], input).stdout)
+  assert.match(JSON.stringify(services), /"ips":\["192\.0\.2\.2"\]/)
 })
 
 const UNUSABLE: readonly (readonly [string, readonly string[], RegExp])[] = [

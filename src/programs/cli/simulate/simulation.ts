@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Runs all steps in order, and returns the state after the last step and the one before it. */
+
 import type { PoolCounters } from '../../../ipam/ledger.ts'
 import type { RefusalCode } from '../../../ipam/refusal.ts'
 import { compareTexts } from '../../../lib/order.ts'
+import { formatCidr } from '../../../lib/prefix.ts'
 import type { Problem } from '../../../lib/problem.ts'
 import type { ManifestObjects } from '../../../manifests/objects.ts'
 import { CEL_CODES, EXCLUDE_LABEL_CODES } from '../../../model/codes.ts'
@@ -56,7 +58,8 @@ export type Result = Readonly<{
 
 /** Pure. Throws UsageFault if the arguments name an object or node that no step contains. */
 export function simulate(steps: readonly SimulationStep[], settings: Settings): Result {
-  const assigner = new Assigner(settings.classes)
+  const networks = [...settings.networks.values()].flat().map((network) => ({ prefix: formatCidr(network) }))
+  const assigner = new Assigner(settings.classes, networks)
   const scenes: Scene[] = []
   const nodes = new Set<string>()
   let cluster = EMPTY

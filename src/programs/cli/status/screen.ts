@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The document `status` for people. */
+
 import {
   fillText,
   isTrouble,
@@ -12,6 +13,7 @@ import {
   type SessionRow,
   type StatusDocument,
 } from '../../controller/questions/status-document.ts'
+import { BEFORE_COMMAND } from '../../daemon/finding.ts'
 import { sentenceOf } from '../../daemon/problem-log.ts'
 import type { Printout } from '../exit.ts'
 import type { Layout } from '../layout.ts'
@@ -68,7 +70,10 @@ function services({ services: rows, at }: StatusDocument): ScreenSection {
 function serviceItem({ service, state, addresses, since, code, message }: ServiceRow, at: string): Item {
   const duration = since === null ? '' : ` for ${roughlySince(since, Date.parse(at))}`
   const held = addresses.length === 0 ? '' : ` ${addresses.join(' ')}`
-  return { head: `${service}${held} ${state}${duration}`, sentences: code === null ? [] : [`${message} (${code})`] }
+  const head = `${service}${held} ${state}${duration}`
+  // Only this message is ours from beginning to end. Others may quote a tenant.
+  const [words, command] = state === 'taken' ? message.split(BEFORE_COMMAND) : [message]
+  return { head, sentences: code === null ? [] : [`${words} (${code})`], ...(command && { command }) }
 }
 
 /** Who gets the traffic of Services that several clusters share. */

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { bgp, l2, NAMESPACE, node, peer, pool } from '../../../../test/model/objects.ts'
+import { takenAddresses } from '../../../ipam/taken.ts'
 import { Fault } from '../../../lib/fault.ts'
 import type { KubeObject } from '../../../lib/object.ts'
 import { draftModel } from '../../../model/load.ts'
@@ -19,11 +21,13 @@ const DAY_MS = 86_400_000
 
 function snapshotOf(objects: readonly KubeObject[], fields: Partial<Snapshot> = {}): Snapshot {
   const draft = draftModel(objects, { namespace: NAMESPACE })
+  const taken = [...takenAddresses(draft.model.nodes.values()).values()]
   return {
     nowMs: NOW_MS,
     namespace: NAMESPACE,
     problems: draft.problems,
-    subject: { draft, objects, services: [], networks: [], unusable: new Set() },
+    subject: { draft, objects, services: [], networks: [], taken, unusable: new Set() },
+    takenFlaws: [],
     services: [['default/web', HELD]],
     barred: () => null,
     states: () => [{ metadata: { name: 'speaker-n1' }, status: { conditions: [{ type: 'configReconcilerValid' }] } }],

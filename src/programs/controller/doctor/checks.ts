@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Everything that `metallb doctor` checks, in its order. Each check is a function of one snapshot. */
-import { compareIp } from '../../../lib/ip.ts'
 import { conditionOf, type KubeObject } from '../../../lib/object.ts'
-import { formatRange, gapsIn, overlap } from '../../../lib/prefix.ts'
 import type { Problem } from '../../../lib/problem.ts'
 import { textAt } from '../../../lib/unchecked.ts'
 import { EXCLUDE_LABEL } from '../../../model/node.ts'
@@ -12,6 +10,7 @@ import { type Finding, splitSentence } from '../../daemon/finding.ts'
 import { CONDITION_PREFIX, NODE_CODES, type NodeCode } from '../../daemon/node-codes.ts'
 import { sentenceOf } from '../../daemon/problem-log.ts'
 import { advertisementWarnings } from '../../warnings/advertisements.ts'
+import { withoutTaken } from '../../warnings/overlaps.ts'
 import { poolWarnings } from '../../warnings/pools.ts'
 import { selectorWarnings } from '../../warnings/selectors.ts'
 import { type CheckRule, metallbObjects, type Subject } from '../../warnings/subject.ts'
@@ -35,6 +34,8 @@ export type Snapshot = Readonly<{
   subject: Subject
   /** What each Service of type LoadBalancer holds, by its key. */
   services: readonly (readonly [key: string, held: Holding])[]
+  /** Of the Services that have a taken address. */
+  takenFlaws: readonly Symptom[]
   /** Why no speaker can be created; null if one exists. */
   barred: Lookup<Unannounced | null>
   /** The ConfigurationStates. */
@@ -126,6 +127,11 @@ export const CHECKS: readonly Check[] = [
   },
   {
     group: 'services',
+    title: 'no Service has the address of a node or a gateway',
+    find: ({ takenFlaws }) => takenFlaws,
+  },
+  {
+    group: 'services',
     title: 'all addresses are announced',
     find: ({ services }) =>
       services.flatMap(([key, { announced }]) => {
@@ -211,8 +217,11 @@ function remedyFor(problem: Problem, subject: Subject): string {
   switch (problem.code) {
     case 'allNodesExcluded':
       return `kubectl label nodes --all ${EXCLUDE_LABEL}-`
-    case 'poolOverlapsNode':
-      return patch(problem, { addresses: withoutNodes(problem.object.name, subject) })
+    case 'poolOverlapsNode': {
+      const pool = subject.draft.model.pools.find(({ name }) => name === problem.object.name)
+      const addresses = pool ? withoutTaken(pool, subject.taken) : []
+      return addresses.length === 0 ? '' : patch(problem, { addresses })
+    }
     case 'exclusionUndone': {
       const { kind, name } = problem.object
       const object = metallbObjects(subject, kind).find(({ metadata }) => metadata.name === name)
@@ -226,18 +235,6 @@ function remedyFor(problem: Problem, subject: Subject): string {
 function patch({ object: { kind, namespace, name } }: Problem, spec: object): string {
   const place = `-n ${namespace} patch ${kind.toLowerCase()} ${name}`
   return `kubectl ${place} --type merge -p ${quoted(JSON.stringify({ spec }))}`
-}
-
-/** The entries of spec.addresses without the addresses of Nodes. */
-function withoutNodes(name: string, { draft: { model } }: Subject): readonly string[] {
-  const taken = [...model.nodes.values()].flatMap(({ addresses }) => addresses).toSorted(compareIp)
-  const blocks = model.pools.find((pool) => pool.name === name)?.blocks ?? []
-  return blocks.flatMap(({ text, range }) => {
-    const inside = taken
-      .map(({ family, bits }) => ({ family, first: bits, last: bits }))
-      .filter((one) => overlap(one, range))
-    return inside.length === 0 ? [text] : gapsIn(range, inside).map(formatRange)
-  })
 }
 
 function selectorsOf({ spec }: KubeObject): readonly LabelSelector[] {

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Collects the state of the cluster when somebody asks for the document `doctor`. Nothing of it is kept. */
+
+import { ADDRESS_TAKEN } from '../../../ipam/taken.ts'
 import { type KubeApi, orNull } from '../../../kube/api.ts'
 import { CONFIG_MAPS, CONFIGURATION_STATES, pathOf } from '../../../kube/resource.ts'
 import { type Clock, within } from '../../../lib/clock.ts'
@@ -7,9 +9,12 @@ import { Fault } from '../../../lib/fault.ts'
 import { listAt, textAt } from '../../../lib/unchecked.ts'
 import { VERSION } from '../../../lib/version.ts'
 import { draftModel } from '../../../model/load.ts'
+import type { Occupied } from '../../warnings/overlaps.ts'
 import type { BarredSpeakers } from '../barred-speakers.ts'
 import type { ControllerView } from '../controller.ts'
 import { oldKindsIn } from '../old-kinds.ts'
+import type { ClusterReader } from '../questions/cluster-reader.ts'
+import { occupiedIn, takenFlaw } from '../questions/occupied.ts'
 import { CHECKS, type Check, type Lookup, type Snapshot, type Symptom } from './checks.ts'
 import { KUBE_PROXY, KUBE_PROXY_KEY } from './kube-proxy.ts'
 import { whyUncalled } from './webhook-trial.ts'
@@ -19,6 +24,7 @@ export type DoctorOptions = Readonly<{
   namespace: string
   clock: Clock
   barred: Pick<BarredSpeakers, 'obstacle'>
+  cluster: Pick<ClusterReader, 'serviceCidrs'>
   /** Null: this controller serves none. `secretName` is '' if somebody else renews the certificate. */
   webhooks: Readonly<{ secretName: string; certificateEndMs: number | null }> | null
 }>
@@ -30,15 +36,16 @@ const PATIENCE_MS = 3500
 export async function consultDoctor(view: ControllerView, options: DoctorOptions): Promise<DoctorDocument> {
   const { api, namespace, clock, barred, webhooks } = options
   const read = <T>(work: Promise<T>) => lookup(clock, work)
-  const [obstacle, states, kubeProxy, oldKinds, uncalled] = await Promise.all([
+  const [obstacle, states, kubeProxy, oldKinds, uncalled, occupied] = await Promise.all([
     read(barred.obstacle()),
     read(statesIn(options)),
     read(kubeProxyIn(api)),
     read(oldKindsIn(api)),
     read(webhooks ? whyUncalled({ api, namespace }) : Promise.resolve(null)),
+    occupiedIn(view, options.cluster),
   ])
   return examine({
-    ...inMemory(view, namespace),
+    ...inMemory(view, namespace, occupied),
     nowMs: clock.wallMs(),
     barred: obstacle,
     states,
@@ -50,14 +57,18 @@ export async function consultDoctor(view: ControllerView, options: DoctorOptions
   })
 }
 
-function inMemory({ configuration, services }: ControllerView, namespace: string) {
+function inMemory({ configuration, services, taken }: ControllerView, namespace: string, occupied: Occupied) {
   const { objects, problems } = configuration
   const draft = draftModel(objects, { namespace })
   const unusable = new Set(problems.filter(({ severity }) => severity === 'error').map(({ object }) => object.kind))
   return {
     namespace,
     problems,
-    subject: { draft, objects, services: [], networks: [], unusable },
+    subject: { draft, objects, services: [], ...occupied, unusable },
+    takenFlaws: [...services.values()].flatMap(({ service }): readonly Symptom[] => {
+      const flaw = takenFlaw(service, taken(), configuration.model)
+      return flaw ? [{ ...flaw, code: ADDRESS_TAKEN, severity: 'error', subject: `Service ${service.key}` }] : []
+    }),
     services: [...services.values()].flatMap(({ service, held }) => {
       return service.type === 'LoadBalancer' ? [[service.key, held] as const] : []
     }),

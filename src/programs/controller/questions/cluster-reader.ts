@@ -1,10 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the answers to people need besides the controller's memory. It is read from the API server when somebody asks. */
+
 import type { KubeApi } from '../../../kube/api.ts'
 import { pagesOf } from '../../../kube/list.ts'
-import { BGP_SESSION_STATES, CONFIGURATION_STATES, EVENTS, GLOBAL_SERVICES, pathOf } from '../../../kube/resource.ts'
+import {
+  BGP_SESSION_STATES,
+  CONFIGURATION_STATES,
+  EVENTS,
+  GLOBAL_SERVICES,
+  pathOf,
+  SERVICE_CIDRS,
+} from '../../../kube/resource.ts'
+import { Trimmer } from '../../../kube/trim.ts'
 import { type Clock, within } from '../../../lib/clock.ts'
 import { Fault } from '../../../lib/fault.ts'
+import type { KubeObject } from '../../../lib/object.ts'
 import { fieldAt, textAt } from '../../../lib/unchecked.ts'
 import type { Endpoint } from '../../../model/endpoint.ts'
 import type { Service } from '../../../model/service.ts'
@@ -23,6 +33,8 @@ export type ClusterReader = Readonly<{
   looks(): Promise<LookReports | null>
   moves(): Promise<readonly MoveRow[] | null>
   endpoints(service: Pick<Service, 'namespace' | 'name'>): Promise<readonly Endpoint[] | null>
+  /** Null also before Kubernetes 1.33, which has none. */
+  serviceCidrs(): Promise<readonly KubeObject[] | null>
   /** All of them, or only that of this Service. */
   globalServices(service?: Pick<Service, 'namespace' | 'name'>): Promise<readonly GlobalServiceRow[] | null>
 }>
@@ -35,6 +47,7 @@ export const NO_CLUSTER: ClusterReader = {
   looks: () => Promise.resolve(null),
   moves: () => Promise.resolve(null),
   endpoints: () => Promise.resolve(null),
+  serviceCidrs: () => Promise.resolve(null),
   globalServices: () => Promise.resolve(null),
 }
 
@@ -64,6 +77,10 @@ export function clusterReader({ api, namespace, clock, speakers }: Place): Clust
     looks: () => asked(all(pathOf(CONFIGURATION_STATES, { namespace })).then(looksIn)),
     moves: () => asked(events('nodeAssigned').then(movesIn)),
     endpoints: (service) => asked(readEndpoints(api, service)),
+    serviceCidrs() {
+      const trimmer = new Trimmer(SERVICE_CIDRS)
+      return asked(all(pathOf(SERVICE_CIDRS)).then((found) => found.flatMap((one) => trimmer.trim(one) ?? [])))
+    },
     globalServices(one) {
       const path = pathOf(GLOBAL_SERVICES, one && { namespace: one.namespace })
       const query = one && { fieldSelector: `metadata.name=${one.name}` }

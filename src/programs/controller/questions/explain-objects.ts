@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Answers about addresses, pools, BGP peers and nodes. */
+
 import { parseIp } from '../../../lib/ip.ts'
 import type { Problem } from '../../../lib/problem.ts'
 import type { Node } from '../../../model/node.ts'
@@ -10,6 +11,7 @@ import type { Explanation, Sources } from './explain.ts'
 import { foreignFacts } from './explain-clashes.ts'
 import type { ExplainStep, Fact } from './explain-document.ts'
 import { heardIn, liveReports } from './looks.ts'
+import { occupiedIn, overlapsIn } from './occupied.ts'
 import { nodeRows, obstaclesOf, ownConflicts, poolRow, serviceRows } from './status.ts'
 import { fillText, type ServiceRow, type SessionRow } from './status-document.ts'
 
@@ -29,7 +31,7 @@ export async function explainAddress(ip: string, { view, cluster }: Sources): Pr
   const conflicts = ownConflicts((await cluster.conflicts()) ?? [], users).filter(({ message }) => {
     return message.split(' ').includes(ip)
   })
-  const owner = model?.nodes.values().find(({ addresses }) => addresses.some((own) => own.bits === parsed?.bits))
+  const taken = view.taken().get(ip)
   const where = pool ? `of pool ${pool.name}` : 'in no pool'
   const foreign = foreignFacts(view, (address) => address === ip)
   const holders = [...users.map(({ service }) => service), ...foreign.map(({ about }) => about)]
@@ -43,18 +45,19 @@ export async function explainAddress(ip: string, { view, cluster }: Sources): Pr
   ]
   return {
     ...QUIET,
-    answer: `it is ${where}, and ${whose}${owner ? `; it is the address of node ${owner.name}` : ''}`,
+    answer: `it is ${where}, and ${whose}${taken ? `; it is ${taken.what}` : ''}`,
     isTrouble:
       conflicts.length > 0 ||
       (users.length > 0 && foreign.length > 0) ||
-      (owner !== undefined && pool !== undefined) ||
+      (taken?.by === 'node' && pool !== undefined) ||
       users.some(({ code }) => code !== null),
     steps: steps.filter(({ facts }) => facts.length > 0),
   }
 }
 
 /** How full it is, who announces it, and which Services wait for it. */
-export function explainPool(pool: Pool, { view }: Sources): Explanation {
+export async function explainPool(pool: Pool, { view, cluster }: Sources): Promise<Explanation> {
+  const overlaps = overlapsIn(view, await occupiedIn(view, cluster)).filter(({ object }) => object.name === pool.name)
   const { ipv4, ipv6 } = poolRow(pool, view)
   const { model } = view.configuration
   const ads = [
@@ -81,11 +84,11 @@ export function explainPool(pool: Pool, { view }: Sources): Explanation {
   return {
     ...QUIET,
     answer: `${fills.join(', ')}${pool.autoAssign ? '' : '; only Services that name it get addresses of it'}`,
-    isTrouble: ads.length === 0 || waiting.length > 0,
+    isTrouble: ads.length === 0 || waiting.length > 0 || overlaps.some(({ code }) => code === 'poolOverlapsNetwork'),
     steps: [
       { title: 'Announced', facts: announced.length === 0 ? [nobody] : announced },
       { title: 'Services', facts: serviceFacts([...waiting, ...own], foreign) },
-      ...problemSteps(view.configuration.problems, 'IPAddressPool', pool.name),
+      ...problemSteps([...view.configuration.problems, ...overlaps], 'IPAddressPool', pool.name),
     ],
   }
 }

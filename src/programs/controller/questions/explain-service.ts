@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Why a Service has its address or none, and why each node announces it or not. */
+
 import { allocate } from '../../../ipam/allocate.ts'
 import type { Ledger } from '../../../ipam/ledger.ts'
 import { requestOf } from '../../../ipam/request.ts'
-import { formatCidr } from '../../../lib/prefix.ts'
+import { parseIp } from '../../../lib/ip.ts'
+import { formatCidr, overlap, rangeAt } from '../../../lib/prefix.ts'
 import { listAt, textAt } from '../../../lib/unchecked.ts'
 import { annotation, PREFIX, unknownAnnotations } from '../../../model/annotations.ts'
 import type { Endpoint } from '../../../model/endpoint.ts'
@@ -19,15 +21,17 @@ import { electL2, planL2 } from '../../../plan/l2.ts'
 import type { Silence } from '../../../plan/silence.ts'
 import { isIntended } from '../../../plan/unannounced.ts'
 import type { World } from '../../../plan/world.ts'
+import type { ClusterNetwork } from '../../warnings/subject.ts'
 import type { ServiceEntry } from '../services.ts'
 import type { RunningSpeakers } from '../speaker-survey.ts'
 import type { Explanation, Sources } from './explain.ts'
 import { clashSteps } from './explain-clashes.ts'
 import type { ExplainStep, Fact } from './explain-document.ts'
 import { heardIn, liveReports } from './looks.ts'
+import { occupiedIn } from './occupied.ts'
 import { Rehearsal, worldOf } from './rehearsal.ts'
 import { remedyFor } from './remedy.ts'
-import { serviceRow } from './status.ts'
+import { judgedRow } from './status.ts'
 import { type GlobalServiceRow, isTrouble, type ServiceRow, type SessionRow } from './status-document.ts'
 
 /** Nodes of which each is asked for its plan; there may be thousands. */
@@ -38,32 +42,37 @@ const MOST_DECISIONS = 8
 /** Everything about one of our Services. */
 export async function explainService(entry: ServiceEntry, { view, cluster, history }: Sources): Promise<Explanation> {
   const { service } = entry
-  const [known, speakers, sessions, shared, looks] = await Promise.all([
+  const [known, speakers, sessions, shared, looks, { networks }] = await Promise.all([
     cluster.endpoints(service),
     cluster.speakers(),
     cluster.sessions(),
     isMember(service) ? cluster.globalServices(service) : null,
     cluster.looks(),
+    occupiedIn(view, cluster),
   ])
   const { model } = view.configuration
-  const row = heardIn(liveReports(looks, { model, speakers }))(serviceRow(entry, view.announcers()))
+  const row = heardIn(liveReports(looks, { model, speakers }))(judgedRow(entry, view, view.announcers()))
   const everywhere = onEachNode(model)
   const endpoints = known ?? everywhere
   // A Service that waits for an address may get its Pods later; who would announce it is asked as if they were there.
   const isServed = endpoints.some(({ canServe }) => canServe)
   const stage = { view, key: service.key, endpoints: isServed ? endpoints : everywhere, speakers }
   const rehearsal = new Rehearsal(stage)
-  const mayChange = model !== null && (isServed || row.state === 'pending') && row.state !== 'elsewhere'
+  const mayChange =
+    model !== null && (isServed || row.state === 'pending') && !['elsewhere', 'taken'].includes(row.state)
   const ledger = model && (await rehearsal.ledgerOf(model))
   const clashes = ledger ? clashSteps({ service, isForeign: false }, ledger, view) : []
+  const remedy = mayChange ? await remedyFor(view, service.key, rehearsal) : null
+  const inside = insideSteps(remedy?.addresses ?? row.addresses, networks)
   return {
     answer: answerOf(row),
-    isTrouble: isTrouble(row) || clashes.length > 0,
+    isTrouble: isTrouble(row) || clashes.length + inside.length > 0,
     code: row.code,
     since: row.since,
     steps: [
       requestStep(service),
       ...clashes,
+      ...inside,
       ...(isMember(service) ? [clustersStep(service, model, shared?.[0])] : []),
       ...(model && ledger ? [poolStep(service, model, ledger)] : []),
       ...(model && service.ingress.length > 0
@@ -71,8 +80,20 @@ export async function explainService(entry: ServiceEntry, { view, cluster, histo
         : []),
     ],
     history: decisionsAbout(service.key, history),
-    remedy: mayChange ? await remedyFor(view, service.key, rehearsal) : null,
+    remedy: inside.length === 0 ? remedy : null,
   }
+}
+
+/** A step if one of these addresses is in a network of the cluster itself. To announce it would not help. */
+function insideSteps(addresses: readonly string[], networks: readonly ClusterNetwork[]): readonly ExplainStep[] {
+  const facts = addresses.flatMap((address) => {
+    const ip = parseIp(address)
+    const network = ip && networks.find(({ range }) => overlap(range, rangeAt(ip)))
+    if (!network) return []
+    const advice = 'do not announce it, but give the pool addresses that nothing in the cluster uses'
+    return fact(false, `${address} is in the ${network.use} network ${network.text}; ${advice} (poolOverlapsNetwork)`)
+  })
+  return facts.length === 0 ? [] : [{ title: 'Networks', facts }]
 }
 
 /** The last decisions about this Service, the oldest first. */
@@ -93,6 +114,8 @@ function answerOf({ state, addresses, pool, message, announcers }: ServiceRow): 
   switch (state) {
     case 'pending':
       return `it has no address${message === '' ? ' yet' : `: ${message}`}`
+    case 'taken':
+      return `it has ${held}, but ${message}`
     case 'silent':
       return `it has ${held}, and no node announces it: ${message}`
     case 'disputed':

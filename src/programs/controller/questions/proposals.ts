@@ -17,7 +17,6 @@ import {
   PREFIX,
   unknownAnnotations,
 } from '../../../model/annotations.ts'
-import type { Model } from '../../../model/model.ts'
 import { EXCLUDE_LABEL } from '../../../model/node.ts'
 import type { Pool } from '../../../model/pool.ts'
 import type { Service } from '../../../model/service.ts'
@@ -146,7 +145,7 @@ function created(
   return { apiVersion: 'metallb.io/v1beta1', kind, metadata: { name, namespace, labels: {}, annotations: {} }, spec }
 }
 
-function* ofPools({ service, objects, model, namespace }: ServiceSituation): Generator<Proposal> {
+function* ofPools({ service, objects, model, namespace, ledger }: ServiceSituation): Generator<Proposal> {
   if (model.pools.length === 0) {
     const spec = { addresses: [EXAMPLE_RANGE] }
     const caution = `Instead of ${EXAMPLE_RANGE}, write free addresses of your own network.`
@@ -161,21 +160,19 @@ function* ofPools({ service, objects, model, namespace }: ServiceSituation): Gen
       const patch = { spec: { serviceAllocation: { namespaces: [...namespaces, service.namespace] } } }
       yield { object, patch, caution: `Pool ${pool.name} is reserved: ask first those whose it is.` }
     }
-    const range = rangeAfter(pool, model)
+    const range = rangeAfter(pool, ledger)
     if (range === null) continue
     const caution = `Check first that nothing in your network uses ${range}.`
     yield { object, patch: { spec: { addresses: [...listAt(object['spec'], 'addresses'), range] } }, caution }
   }
 }
 
-/** The addresses that follow the pool, if none of them belongs to another pool or a node. */
-function rangeAfter({ blocks }: Pool, { poolIndex, nodes }: Model): string | null {
+/** The addresses that follow the pool, if none of them belongs to another pool or is taken. */
+function rangeAfter({ blocks }: Pool, ledger: Ledger): string | null {
   const last = blocks.at(-1)?.range
   if (!last) return null
   const { family } = last
   const ips = Array.from({ length: MORE_ADDRESSES }, (_, at) => ({ family, bits: last.last + 1n + BigInt(at) }))
-  const used = new Set(nodes.values().flatMap(({ addresses }) => addresses.map(formatIp)))
-  if (ips.some((ip) => ip.bits >> BigInt(WIDTH[family]) > 0n || poolIndex.find(ip) || used.has(formatIp(ip))))
-    return null
+  if (ips.some((ip) => ip.bits >> BigInt(WIDTH[family]) > 0n || ledger.poolAt(ip) || ledger.takenAt(ip))) return null
   return [ips[0], ips.at(-1)].map((ip) => (ip ? formatIp(ip) : '')).join('-')
 }

@@ -25,7 +25,7 @@ import { type Edit, edited } from './edit.ts'
 
 /** The Service in question, and what is known about it besides the controller's memory. */
 export type Stage = Readonly<{
-  view: Pick<ControllerView, 'configuration' | 'services'>
+  view: Pick<ControllerView, 'configuration' | 'services' | 'taken'>
   /** `namespace/name` */
   key: string
   endpoints: readonly Endpoint[]
@@ -61,6 +61,7 @@ export class Rehearsal {
     if (this.#ledger && this.#pools === pools) return this.#ledger
     const { services } = this.#stage.view
     const ledger = new Ledger(pools)
+    ledger.setTaken(this.#stage.view.taken())
     const error = obstacleTo('pools', this.#stage.view.configuration.problems)
     ledger.heldBack = heldPools.length === 0 ? null : { later: new Ledger(heldPools), error }
     for (const { service } of services.values()) {

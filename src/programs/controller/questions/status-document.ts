@@ -118,6 +118,7 @@ export function fillText({ used, total }: PoolFill, family: string): string {
 /** Those with trouble first. */
 export const SERVICE_STATES = [
   'pending',
+  'taken',
   'silent',
   'disputed',
   'refused',
@@ -128,6 +129,7 @@ export const SERVICE_STATES = [
 
 /**
  * - `pending`: it has no address.
+ * - `taken`: it has the address of a node, a gateway, a name server or a network.
  * - `silent`: it has an address, and no node announces it.
  * - `disputed`: another node or another machine answers for its address on Layer 2.
  * - `elsewhere`: it has an address, and this cluster has withdrawn its routes, because other clusters serve it.
@@ -155,7 +157,7 @@ export type ServiceRow = Readonly<{
 
 /** Whether somebody has to do something about this Service. */
 export function isTrouble({ state }: Pick<ServiceRow, 'state'>): boolean {
-  return state === 'pending' || state === 'silent' || state === 'disputed' || state === 'refused'
+  return ['pending', 'taken', 'silent', 'disputed', 'refused'].includes(state)
 }
 
 /** A GlobalService, as the fleet controller of this cluster sees it. */

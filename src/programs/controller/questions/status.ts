@@ -2,6 +2,7 @@
 /** Makes the document `status` of what the controller has in memory, and of what the API server says when asked. */
 
 import type { PoolCounters } from '../../../ipam/ledger.ts'
+import { ADDRESS_TAKEN } from '../../../ipam/taken.ts'
 import { formatIp } from '../../../lib/ip.ts'
 import { conditionOf } from '../../../lib/object.ts'
 import { compareTexts } from '../../../lib/order.ts'
@@ -13,6 +14,7 @@ import type { Pool } from '../../../model/pool.ts'
 import { partOf } from '../../../model/reach.ts'
 import type { Service } from '../../../model/service.ts'
 import { isIntended } from '../../../plan/unannounced.ts'
+import { sentenceFor } from '../../daemon/finding.ts'
 import { heldBack } from '../../daemon/held-back.ts'
 import { podOf } from '../../daemon/own-pod.ts'
 import { HELD_BACK } from '../../daemon/problem-log.ts'
@@ -23,6 +25,7 @@ import type { ServiceEntry } from '../services.ts'
 import type { RunningSpeakers } from '../speaker-survey.ts'
 import type { ClusterReader } from './cluster-reader.ts'
 import { heardIn, liveReports, lookSummary } from './looks.ts'
+import { occupiedIn, overlapsIn, takenFlaw } from './occupied.ts'
 import { drainsOf } from './rehearsal.ts'
 import {
   type ConflictRow,
@@ -47,12 +50,13 @@ export type StatusSources = Readonly<{
 export async function statusOf({ view, cluster, leader, nowMs }: StatusSources): Promise<StatusDocument> {
   const booked = serviceRows(view, view.announcers())
   const isShared = booked.some(({ service }) => isMember(view.services.get(service)?.service))
-  const [speakers, sessions, conflicts, globalServices, looks] = await Promise.all([
+  const [speakers, sessions, conflicts, globalServices, looks, { networks }] = await Promise.all([
     cluster.speakers(),
     cluster.sessions(),
     cluster.conflicts(),
     isShared ? cluster.globalServices() : [],
     cluster.looks(),
+    occupiedIn(view, cluster),
   ])
   const { configuration } = view
   const reports = liveReports(looks, { model: configuration.model, speakers })
@@ -68,7 +72,10 @@ export async function statusOf({ view, cluster, leader, nowMs }: StatusSources):
     leader: podOf(leader()),
     configured: configuration.model !== null,
     heldBack: held,
-    warnings: configuration.problems.filter((problem) => problem.code !== HELD_BACK && !blamed.has(problem)),
+    warnings: [
+      ...configuration.problems.filter((problem) => problem.code !== HELD_BACK && !blamed.has(problem)),
+      ...overlapsIn(view, { networks, taken: [] }),
+    ],
     nodes: nodeRows(view, { speakers, announcers }),
     pools: (configuration.model?.pools ?? []).map((pool) => poolRow(pool, view)),
     services,
@@ -171,9 +178,9 @@ function fillOf(used: number, free: number): PoolFill | null {
 }
 
 /** All Services of type LoadBalancer, those with trouble first. */
-export function serviceRows({ services }: ControllerView, announcers: Announcers): readonly ServiceRow[] {
-  const rows = [...services.values()].flatMap((entry) => {
-    return entry.service.type === 'LoadBalancer' ? serviceRow(entry, announcers) : []
+export function serviceRows(view: ControllerView, announcers: Announcers): readonly ServiceRow[] {
+  const rows = [...view.services.values()].flatMap((entry) => {
+    return entry.service.type === 'LoadBalancer' ? judgedRow(entry, view, announcers) : []
   })
   return rows.toSorted(troubleFirst)
 }
@@ -182,7 +189,14 @@ function troubleFirst(a: ServiceRow, b: ServiceRow): number {
   return SERVICE_STATES.indexOf(a.state) - SERVICE_STATES.indexOf(b.state) || compareTexts(a.service, b.service)
 }
 
-/** One Service with its worst trouble. */
+/** One Service with its worst trouble. A taken address harms other machines, so that comes first. */
+export function judgedRow(entry: ServiceEntry, view: ControllerView, announcers: Announcers): ServiceRow {
+  const row = serviceRow(entry, announcers)
+  const flaw = row.state === 'pending' ? null : takenFlaw(entry.service, view.taken(), view.configuration.model)
+  return flaw ? { ...row, state: 'taken', code: ADDRESS_TAKEN, message: sentenceFor(flaw), since: null } : row
+}
+
+/** One Service as its conditions describe it. */
 export function serviceRow(
   { service, held, object }: Pick<ServiceEntry, 'held' | 'object'> & Readonly<{ service: Pick<Service, 'key'> }>,
   announcers: Announcers,

@@ -154,7 +154,8 @@ function refusalOf(problems: readonly Problem[]): AdmissionRefusal | null {
   return { message: describe(first) + rest, causes }
 }
 
-function describe(problem: Problem): string {
+/** The problem as kubectl shows it. */
+export function describe(problem: Problem): string {
   return `${sentenceOf(problem)} (${problem.code})`
 }
 

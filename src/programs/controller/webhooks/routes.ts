@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import type { WebhookRoute } from '../../../kube/admission.ts'
 import type {
   AdmissionRequest,
@@ -11,16 +12,24 @@ import { IP_ADDRESS_POOLS, SERVICES } from '../../../kube/resource.ts'
 import type { Log } from '../../../lib/log.ts'
 import type { KubeObject } from '../../../lib/object.ts'
 import type { Compute } from '../../../lib/turns.ts'
+import { validateStructure } from '../../../manifests/schema.ts'
 import { unknownAnnotations } from '../../../model/annotations.ts'
 import { convertPeer, PEER_V1BETA1, PEER_V1BETA2 } from '../../../model/convert-peer.ts'
 import { list } from '../../../model/wording.ts'
-import { admit } from './admit.ts'
+import { type Occupied, overlapWarnings } from '../../warnings/overlaps.ts'
+import { admit, describe } from './admit.ts'
 import { RULES, type Rule } from './rules.ts'
 
 /** Returns the Services (`namespace/name`) that hold addresses of this pool. */
 export type Holders = (pool: string) => readonly string[]
 
-type Context = Readonly<{ api: KubeApi; namespace: string; log: Log; holders: Holders }>
+type Context = Readonly<{
+  api: KubeApi
+  namespace: string
+  log: Log
+  holders: Holders
+  occupied?: () => Promise<Occupied>
+}>
 
 /**
  * Returns the handler of a path. `isSecret`: only an API server knows the path, and hears there how an object stands to
@@ -37,7 +46,8 @@ export function routeOf(path: string, isSecret: boolean, context: Context): Webh
     if (!rule) return { refusal: null, warnings: [] }
     const { refusal, warnings } = await admit(rule, request, { api: isSecret ? api : null, namespace, compute })
     if (!isSecret) return { refusal, warnings }
-    const verdict = { refusal, warnings: [...warnings, ...warningsOfDeletion(request, context)] }
+    const overlaps = refusal ? [] : await warningsOfOverlap(request, context, compute)
+    const verdict = { refusal, warnings: [...warnings, ...overlaps, ...warningsOfDeletion(request, context)] }
     report(log, { rule, request, verdict })
     return verdict
   }
@@ -48,6 +58,20 @@ export function routeOf(path: string, isSecret: boolean, context: Context): Webh
 async function warnOfAnnotations({ metadata }: KubeObject, compute: Compute): Promise<AdmissionVerdict> {
   const unknown = await compute(() => unknownAnnotations(metadata, WARNED))
   return { refusal: null, warnings: unknown.map(({ message }) => message) }
+}
+
+/** A pool may contain addresses that something else has, but its author hears which. */
+async function warningsOfOverlap(
+  { object }: AdmissionRequest,
+  { namespace, occupied }: Context,
+  compute: Compute,
+): Promise<readonly string[]> {
+  if (object?.kind !== IP_ADDRESS_POOLS.kind || object.metadata.namespace !== namespace || !occupied) return []
+  const around = await occupied()
+  return await compute(() => {
+    const structure = validateStructure(object)
+    return structure.ok ? Array.from(overlapWarnings(structure.object, around).take(WARNED), describe) : []
+  })
 }
 
 /** Nothing keeps a pool from being deleted, but its author hears what that does. */

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Admission and conversion for one replica: the server, its certificate, and their readiness. */
+
 import { X509Certificate } from 'node:crypto'
 import { AdmissionServer } from '../../../kube/admission.ts'
 import type { KubeApi } from '../../../kube/api.ts'
@@ -10,6 +11,7 @@ import { holdBackRushes } from '../../../os/rush.ts'
 import { followCertificate } from '../../listeners/certificate.ts'
 import type { Readiness } from '../../listeners/readiness.ts'
 import type { TlsSettings } from '../../listeners/tls-settings.ts'
+import type { Occupied } from '../../warnings/overlaps.ts'
 import type { Usable } from './certificate-state.ts'
 import { Certificates } from './certificates.ts'
 import { type Holders, routeOf } from './routes.ts'
@@ -39,6 +41,8 @@ export type WebhooksOptions = Readonly<{
   /** Gets the condition `webhooks`. */
   readiness: Readiness
   holders: Holders
+  /** Finds the addresses that no pool should contain. */
+  occupied?: () => Promise<Occupied>
 }>
 
 export interface Webhooks {

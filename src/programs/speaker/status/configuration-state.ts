@@ -3,10 +3,12 @@
  * Keeps the ConfigurationState `speaker-<node>` equal to the current problems (metallb-crds: ConfigurationState), to what
  * the speaker finds wrong with its node, and to what it says while the node is drained.
  */
+import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '../../../lib/clock.ts'
 import type { ObjectEvent, StatusWrite } from '../../../lib/object.ts'
 import type { Problem } from '../../../lib/problem.ts'
 import { type Fields, fieldsOf } from '../../../lib/unchecked.ts'
+import type { Surrounding } from '../../../model/network.ts'
 import { nextConfigurationState } from '../../daemon/configuration-state.ts'
 import type { Finding } from '../../daemon/finding.ts'
 import { summaryOf } from '../../daemon/problem-log.ts'
@@ -26,6 +28,7 @@ export class ConfigurationState {
   /** By topic. */
   readonly #findings = new Map<string, readonly Finding[]>()
   #drained = ''
+  #surrounding: Surrounding = { networks: [], strangers: [] }
   /** The status that the object has, or is about to have. */
   #told: Fields | null = null
   #begun = false
@@ -57,6 +60,13 @@ export class ConfigurationState {
     this.#put()
   }
 
+  /** Takes the networks that this speaker tells of, and the strangers in them. */
+  surrounded(surrounding: Surrounding): void {
+    if (isDeepStrictEqual(surrounding, this.#surrounding)) return
+    this.#surrounding = surrounding
+    this.#put()
+  }
+
   /** Takes what is left on the drained node; '' if it is not drained. `kubectl metallb drain` believes only this. */
   drained(message: string): void {
     this.#drained = message
@@ -79,6 +89,7 @@ export class ConfigurationState {
       type: 'configReconcilerValid',
       summary: this.#summary,
       findings: isDrained ? [...findings, drained] : findings,
+      lists: this.#surrounding,
       said: this.#told,
       wallMs: clock.wallMs(),
     })

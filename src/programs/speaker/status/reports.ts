@@ -4,6 +4,7 @@
  * ConfigurationState and Events. All speakers share one rate limit, and nobody
  * waits for these writes.
  */
+
 import type { KubeApi } from '../../../kube/api.ts'
 import {
   BGP_SESSION_STATES,
@@ -21,6 +22,7 @@ import type { Log } from '../../../lib/log.ts'
 import type { Links } from '../../../lib/net.ts'
 import type { EventWrite, ObjectSource } from '../../../lib/object.ts'
 import type { Problem } from '../../../lib/problem.ts'
+import type { Surrounding } from '../../../model/network.ts'
 import type { Finding } from '../../daemon/finding.ts'
 import { Writer } from '../../daemon/writer.ts'
 import type { SpeakerObserver } from '../planned.ts'
@@ -196,6 +198,11 @@ export class Reports {
   /** Takes all that is wrong with this node, one finding of each code. Other parts name a `topic` of their own. */
   found(findings: readonly Finding[], topic?: string): void {
     this.#state.found(findings, topic)
+  }
+
+  /** Takes the networks that this speaker tells of, and the strangers in them. */
+  surrounded(surrounding: Surrounding): void {
+    this.#state.surrounded(surrounding)
   }
 
   /** Writes an Event about an object, when there is time. */

@@ -91,6 +91,32 @@ spec:
                 errorSummary:
                   description: What is wrong, one line for each failing condition.
                   type: string
+                networks:
+                  description: Networks of the node, if its speaker is the first by name in them. No Service gets the first or the
+                    last address of such a network, or an address that is listed here, unless it asks for it.
+                  type: array
+                  items:
+                    description: One network.
+                    type: object
+                    properties:
+                      gateways:
+                        description: The default gateways of the node in this network.
+                        type: array
+                        items:
+                          type: string
+                      nameServers:
+                        description: The name servers of the node in this network.
+                        type: array
+                        items:
+                          type: string
+                      nodeAddresses:
+                        description: The address of the node in this network.
+                        type: array
+                        items:
+                          type: string
+                      prefix:
+                        description: The network, such as 192.168.1.0/24.
+                        type: string
                 result:
                   description: Valid, Invalid, or Unknown before the first look at the configuration.
                   type: string
@@ -98,6 +124,19 @@ spec:
                     - Valid
                     - Invalid
                     - Unknown
+                strangers:
+                  description: Free addresses of pools for which another machine answers. A Service gets them last.
+                  type: array
+                  items:
+                    description: One address.
+                    type: object
+                    properties:
+                      address:
+                        description: The IP address.
+                        type: string
+                      mac:
+                        description: The MAC address that answers for it.
+                        type: string
       served: true
       storage: true
       subresources:

@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { SimClock } from '../../../test/sim/clock.ts'
+import { KnownNetworks, LINGER_MS } from './known-networks.ts'
+
+function rig() {
+  const clock = new SimClock()
+  const known = new KnownNetworks({ namespace: 'ours', clock, onChange: () => {} })
+  const tell = (type: 'applied' | 'deleted', status: object) => {
+    const metadata = { name: 'speaker-a', namespace: 'ours', labels: {}, annotations: {} }
+    known.take({ type, object: { apiVersion: 'metallb.io/v1beta1', kind: 'ConfigurationState', metadata, status } })
+  }
+  return { clock, tell, taken: () => [...known.taken(undefined).keys()] }
+}
+
+test('a network outlasts its speaker for a while, and a stranger does not', async () => {
+  const { clock, tell, taken } = rig()
+  const strangers = [{ address: '192.0.2.9', mac: '02:00:00:00:00:09' }]
+  tell('applied', { networks: [{ prefix: '192.0.2.0/24', gateways: ['192.0.2.1'] }], strangers })
+  assert.deepEqual(taken(), ['192.0.2.1', '192.0.2.0', '192.0.2.255', '192.0.2.9'])
+  tell('deleted', {})
+  assert.deepEqual(taken(), ['192.0.2.1', '192.0.2.0', '192.0.2.255'])
+  await clock.advance(LINGER_MS)
+  assert.deepEqual(taken(), [])
+})
+
+test('of a speaker in wrong hands, only a few addresses count, and no text', () => {
+  const { tell, taken } = rig()
+  const gateways = Array.from({ length: 200 }, (_, at) => `192.0.2.${at + 1}`)
+  const networks = [{ prefix: '192.0.2.0/24', gateways, nameServers: ['198.51.100.1', 7] }, { prefix: '; rm' }, null]
+  tell('applied', { networks, strangers: [{ address: '192.0.2.99', mac: 'run this' }] })
+  assert.deepEqual(taken(), [...gateways.slice(0, 8), '192.0.2.0', '192.0.2.255'])
+})

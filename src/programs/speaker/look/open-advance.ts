@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: Apache-2.0
+import { isPlugged, localLinks } from '../../../l2/scan.ts'
+import { systemClock as clock } from '../../../lib/clock.ts'
+import type { Model } from '../../../model/model.ts'
+import { nodeSettings } from '../../../os/kernel-readings.ts'
+import type { Reported } from '../cluster.ts'
+import { networksToTell } from '../node/own-networks.ts'
+import { Advance, type AdvanceOptions } from './advance.ts'
+
+/** Connects `Advance` with this machine and the parts of the speaker. It does nothing before its start. */
+export function openAdvance(parts: Reported, tell: AdvanceOptions['tell']): Advance {
+  const { speaker, membership, links, excludeInterfaces, stations } = parts
+  const { services, view } = speaker
+  const { node, configuration } = view
+  const networks = ({ nodes }: Model) => {
+    const plugged = [...localLinks(links.list(), excludeInterfaces).values()].filter(isPlugged)
+    return networksToTell({ node, nodes, links: plugged, ring: membership?.view() ?? null }, nodeSettings)
+  }
+  const advance = new Advance({ model: () => configuration.model, services, networks, stations, tell, clock })
+  speaker.observe({ planned: ({ key }) => advance.planned(key), problems: () => advance.configured() })
+  links.onChange(() => advance.changed())
+  membership?.onChange(() => advance.changed())
+  return advance
+}

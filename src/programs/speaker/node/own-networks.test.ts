@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { NAMESPACE, node } from '../../../../test/model/objects.ts'
+import { ETH0 } from '../../../../test/scenarios/peering-world.ts'
+import { parseCidr } from '../../../lib/prefix.ts'
+import { draftModel } from '../../../model/load.ts'
+import { NodeNetworks } from '../../../plan/networks.ts'
+import { networksToTell } from './own-networks.ts'
+
+/** All nodes are in 10.9.0.0/24, too, which their Nodes do not say. */
+const ADDRESSES = { a: '10.1.0.11', b: '10.1.0.12', c: '10.2.0.13' }
+const NODES = Object.entries(ADDRESSES).map(([name, address]) =>
+  node(name, {}, { addresses: [{ type: 'InternalIP', address }] }),
+)
+const SETTINGS = { gateways: ['10.1.0.1'], nameServers: ['10.1.0.2', '9.9.9.9'] }
+
+type Ring = Readonly<{ live?: readonly string[]; metallb?: readonly string[]; withPool?: readonly string[] }>
+
+function told(name: keyof typeof ADDRESSES, { live = ['a', 'b', 'c'], metallb = [], withPool = [] }: Ring) {
+  const addresses = [ADDRESSES[name], '10.9.0.5', '10.9.0.6'].map((address) => ({ address, prefixBits: 24 }))
+  const networks = new NodeNetworks(new Map(withPool.map((one) => [one, [parseCidr('10.9.0.0/24') ?? assert.fail()]])))
+  const ring = { speakers: new Set(live), unaware: new Set(metallb), networks }
+  const { nodes } = draftModel(NODES, { namespace: NAMESPACE }).model
+  return networksToTell({ node: name, nodes, links: [{ ...ETH0, addresses }], ring }, () => SETTINGS)
+}
+
+const CASES: readonly (readonly [string, keyof typeof ADDRESSES, Ring, readonly string[]])[] = [
+  ['the second speaker of a network tells nothing', 'b', {}, []],
+  ['the first speaker of another rack tells of that rack', 'c', {}, ['10.2.0.0/24']],
+  ['the next speaker takes over from a dead one', 'b', { live: ['b', 'c'] }, ['10.1.0.0/24', '10.9.0.0/24']],
+  ["MetalLB's speakers do not count", 'b', { metallb: ['a'] }, ['10.1.0.0/24', '10.9.0.0/24']],
+  ['the ring says who is in a network with a pool', 'b', { withPool: ['b', 'c'] }, ['10.9.0.0/24']],
+]
+for (const [what, name, ring, expected] of CASES) {
+  test(what, () =>
+    assert.deepEqual(
+      told(name, ring).map(({ prefix }) => prefix),
+      expected,
+    ),
+  )
+}
+
+test('each network has the addresses that are inside it', () => {
+  assert.deepEqual(told('a', {}), [
+    { prefix: '10.1.0.0/24', nodeAddresses: ['10.1.0.11'], gateways: ['10.1.0.1'], nameServers: ['10.1.0.2'] },
+    { prefix: '10.9.0.0/24', nodeAddresses: ['10.9.0.5'] },
+  ])
+})
