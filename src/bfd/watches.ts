@@ -38,6 +38,8 @@ export type WatchesOptions = Readonly<{
   onUp(name: string): void
   /** Nothing came for the detection time. Called once for each time that the session was Up; it goes on looking. */
   onLost(name: string): void
+  /** The other speaker has ended a session that was Up: it leaves, does not hear us, or watches us no longer. */
+  onEnded?(name: string): void
   /** This process was stopped for this long. No speaker counts as dead because of it. */
   onPaused(pausedMs: number): void
 }>
@@ -96,6 +98,17 @@ export class Watches {
     return this.#peers.get(name)?.live?.session.state === 'Up'
   }
 
+  /**
+   * Asks the speaker for an answer (a poll, RFC 5880 §6.5), and returns whether it has answered the question before.
+   * Its regular packets may have been delayed on their way. An answer shows that its program ran after the question.
+   */
+  poll(name: string): boolean {
+    const live = this.#peers.get(name)?.live
+    const hasAnswered = live?.session.state === 'Up' && !live.session.polling
+    live?.feed({ type: 'poll' })
+    return hasAnswered
+  }
+
   *states(): Iterable<WatchState> {
     for (const [name, { live }] of this.#peers) {
       if (!live) continue
@@ -152,6 +165,7 @@ export class Watches {
     const wasUp = this.isUp(name)
     live.hear(packet, bytes)
     if (!wasUp && this.isUp(name)) this.#options.onUp(name)
+    else if (wasUp && !this.isUp(name)) this.#options.onEnded?.(name)
   }
 
   #onSilence(session: ReflexId): void {

@@ -18,9 +18,17 @@ export type Member = {
   incarnation: number
   /** The start of this state, in monotonic milliseconds. */
   sinceMs: number
-  /** It answered the last probe by TCP, and not by UDP. */
-  isDeafToUdp?: boolean
+  /** When it last answered a probe, by any way, in monotonic milliseconds. */
+  answeredMs?: number
+  /** Unset while it answers pings by UDP. */
+  detour?: Detour | undefined
 }
+
+/**
+ * How a member is known to live that answers no ping by UDP. `tcp`: it answers by TCP. `relay`: it answers only the pings
+ * that another member sends for us. `watch`: it answers only the faster check, so no news passes.
+ */
+export type Detour = Readonly<{ way: 'tcp' | 'watch' }> | Readonly<{ way: 'relay'; by: string }>
 
 /** A member for other parts of the program. */
 export type MemberView = Readonly<Omit<Member, 'address' | 'versions'> & { address: string }>

@@ -33,12 +33,12 @@ const dead = (node: string, incarnation: number, from = 'b'): Dead => ({ type: '
 const random = (): number => 0.5
 
 /** Ourselves with incarnation 5, `x` as given, and three others, so that confirmations count. */
-function world(x: Member | null, proven = false): SwimMembership {
+function world(x: Member | null, proven = false, isFresh = false): SwimMembership {
   const members = new Members(member('self', 'alive', 5, Uint8Array.of(10, 0, 0, 200)))
   for (const one of [x, member('b', 'alive', 1), member('c', 'alive', 1), member('d', 'alive', 1)]) {
     if (one) members.add({ ...one }, random)
   }
-  return new SwimMembership(members, { ...LAN, random, hasProofOfLife: () => proven })
+  return new SwimMembership(members, { ...LAN, random, hasProofOfLife: () => proven, hasFreshProof: () => isFresh })
 }
 
 /** Effects as text; `!` is urgent. */
@@ -49,6 +49,8 @@ function words(effects: readonly Effect[]): string[] {
         return `${effect.news.type}${effect.urgent ? '!' : ''} ${effect.about} ${effect.news.incarnation}`
       case 'report':
         return `report ${effect.member.state}`
+      case 'detour':
+        return `detour ${effect.member.detour?.way}`
       case 'score':
         return `score ${effect.delta}`
       case 'accused':
@@ -214,6 +216,15 @@ test('with proof of life a suspect whose time is over has 3 s more, and is told 
   assert.deepEqual(words(membership.expire(overMs)), ['suspect x 3'])
   assert.deepEqual(words(membership.expire(overMs + 2_999)), [])
   assert.deepEqual(words(membership.expire(overMs + 3_000)), ['dead! x 3', 'report dead'])
+})
+
+test('with fresh proofs a suspect stays one, is told so every 3 s, and takes no probes from other members', () => {
+  const membership = world(member('x', 'alive', 3), true, true)
+  membership.hear(suspect('x', 3), NOW)
+  const overMs = membership.nextDeadlineMs() ?? 0
+  const told = [0, 3_000, 5_999, 6_000].map((afterMs) => words(membership.expire(overMs + afterMs)))
+  assert.deepEqual(told, [['suspect x 3'], ['suspect x 3', 'detour watch'], [], ['suspect x 3']])
+  assert.equal(membership.mostEndangered(), undefined)
 })
 
 test('with proof of life a rumour of death is true after 3 s without a protest, however often it is heard', () => {

@@ -7,6 +7,7 @@
 import {
   aliveOf,
   canSpeak,
+  type Detour,
   isDeadOrLeft,
   isUsableAddress,
   isUsableName,
@@ -27,6 +28,8 @@ export type Effect =
   /** `urgent`: also sent straight to all members, because it is our own news. */
   | Spread
   | Readonly<{ type: 'report'; member: Member }>
+  /** The `detour` of the member has changed. */
+  | Readonly<{ type: 'detour'; member: Member }>
   | Readonly<{ type: 'score'; delta: number }>
   /** We were reported dead, and have refuted it. */
   | Readonly<{ type: 'accused'; from: string }>
@@ -40,6 +43,8 @@ type Rules = Readonly<{
   random: Random
   /** Whether a faster check (BFD) sees that the member lives. It then has 3 s to refute before it counts as dead. */
   hasProofOfLife: (name: string) => boolean
+  /** Whether the member has answered that check lately. It then stays a suspect for 3 s more, again and again. */
+  hasFreshProof: (member: Member) => boolean
 }>
 
 export class SwimMembership {
@@ -131,7 +136,10 @@ export class SwimMembership {
       if (member?.state !== 'suspect') this.#suspicions.delete(name)
       else if (suspicion.hasAnswered) effects.push(this.#suspectAgain(member, nowMs))
       else if (this.#rules.hasProofOfLife(name) && suspicion.spare(nowMs)) effects.push(this.#tellSuspect(member))
-      else effects.push(...this.#die(member, this.#deathOf(member), nowMs))
+      else if (this.#rules.hasFreshProof(member)) {
+        suspicion.prolong(nowMs)
+        effects.push(this.#tellSuspect(member), ...this.reachedBy(member, { way: 'watch' }))
+      } else effects.push(...this.#die(member, this.#deathOf(member), nowMs))
     }
     return effects
   }
@@ -142,11 +150,19 @@ export class SwimMembership {
     if (suspicion) suspicion.hasAnswered = true
   }
 
-  /** The suspect with the least time left that has not answered us since; undefined: there is none. */
+  /** Notes the way by which the member has answered; undefined: the direct one. */
+  reachedBy(member: Member, detour: Detour | undefined): Effect[] {
+    if (member.detour?.way === detour?.way) return []
+    member.detour = detour
+    return [{ type: 'detour', member }]
+  }
+
+  /** The suspect with the least time left that has not answered us since, by any way; undefined: there is none. */
   mostEndangered(): string | undefined {
     let next: readonly [string, number] | undefined
     for (const [name, { deadlineMs, hasAnswered }] of this.#suspicions) {
-      if (!hasAnswered && (!next || deadlineMs < next[1])) next = [name, deadlineMs]
+      const isSafe = hasAnswered || this.members.get(name)?.detour?.way === 'watch'
+      if (!isSafe && (!next || deadlineMs < next[1])) next = [name, deadlineMs]
     }
     return next?.[0]
   }
@@ -234,6 +250,7 @@ export class SwimMembership {
 
   #die(member: Member, dead: Dead, nowMs: number): Effect[] {
     this.#forget(member.name)
+    if (member.detour) member.detour = undefined
     const isOurs = dead.from === this.members.self.name
     this.#become(member, dead.from === dead.node ? 'left' : 'dead', dead.incarnation, nowMs)
     const news = { ...spread(dead), urgent: isOurs }

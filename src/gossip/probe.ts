@@ -42,6 +42,7 @@ type Running = {
   readonly deadlineMs: number
   readonly askAtMs: number
   isAsked: boolean
+  helpers: readonly Member[]
   isAnsweredByStream: boolean
   nacksWanted: number
   nacks: number
@@ -73,6 +74,11 @@ export class SwimProber {
     const running = this.#running
     if (!running) return this.#nextStartMs
     return running.isAsked ? running.deadlineMs : running.askAtMs
+  }
+
+  /** The members that were asked to ping for the running probe. */
+  get helpers(): readonly Member[] {
+    return this.#running?.helpers ?? []
   }
 
   nextSequence(): number {
@@ -127,7 +133,7 @@ export class SwimProber {
     const { incarnation } = target
     const deadlineMs = nowMs + this.#table.awareness.scale(probeIntervalMs)
     const askAtMs = Math.min(nowMs + probeTimeoutMs, deadlineMs)
-    const fresh = { isAsked: false, isAnsweredByStream: false, nacksWanted: 0, nacks: 0 }
+    const fresh = { isAsked: false, helpers: [], isAnsweredByStream: false, nacksWanted: 0, nacks: 0 }
     this.#running = { target, ping, incarnation, deadlineMs, askAtMs, ...fresh }
     const accusation = { type: 'suspect', incarnation, node: target.name, from: self.name } as const
     return [{ type: 'ping', to: target, ping, accusation: target.state === 'alive' ? null : accusation }]
@@ -145,6 +151,7 @@ export class SwimProber {
     running.isAsked = true
     const canHelp = (member: Member): boolean => member !== target && member.state === 'alive'
     const helpers = this.#table.members.pick(this.#knobs.indirectChecks, this.#table.random, canHelp)
+    running.helpers = helpers
     running.nacksWanted = helpers.filter(sendsNacks).length
     const { address, port } = target
     const actions: ProbeAction[] = []

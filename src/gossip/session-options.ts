@@ -46,7 +46,11 @@ export type GossipListener = Readonly<{
   onAccused?(from: string): void
   /** It may be an earlier process of ours, of whose end some member has not heard. */
   onNamesake?(namesake: Namesake): void
+  /** The `detour` of a live member has changed. */
+  onDetour?(member: MemberView): void
   hasProofOfLife(name: string): boolean
+  /** Asked when a suspect would be dead, and every 3 s as long as the answer is true. */
+  hasFreshProof?(member: MemberView): boolean
 }>
 
 export type GossipCounters = Readonly<{

@@ -56,7 +56,8 @@ export class Participant {
     }
     this.members = new Members(self)
     const hasProofOfLife = (name: string): boolean => this.listener?.hasProofOfLife(name) ?? false
-    this.membership = new SwimMembership(this.members, { ...config, random, hasProofOfLife })
+    const hasFreshProof = (member: Member): boolean => this.listener?.hasFreshProof?.(viewOf(member)) ?? false
+    this.membership = new SwimMembership(this.members, { ...config, random, hasProofOfLife, hasFreshProof })
     this.awareness = new Awareness(config.awarenessMaxMultiplier)
     this.sender = new Sender({ datagrams, envelope: this.#envelope, members: this.members, random, config, isHidden })
     this.exchange = new Exchange({
@@ -128,6 +129,9 @@ export class Participant {
           break
         case 'report':
           this.listener?.onChange(viewOf(effect.member))
+          break
+        case 'detour':
+          this.listener?.onDetour?.(viewOf(effect.member))
           break
         case 'score':
           this.awareness.apply(effect.delta)

@@ -4,8 +4,9 @@ import type { Clock } from '../lib/clock.ts'
 import type { SocketAddress } from '../lib/sockets.ts'
 import { supervise } from '../lib/supervise.ts'
 import type { Awareness } from './awareness.ts'
+import { type Doubt, Doubts } from './detours.ts'
 import type { Exchange } from './exchange.ts'
-import { addressText, isDeadOrLeft, isUsableAddress, type Member, socketOf } from './member.ts'
+import { addressText, type Detour, isDeadOrLeft, isUsableAddress, type Member, socketOf } from './member.ts'
 import type { Members, Random } from './members.ts'
 import type { Effect, SwimMembership } from './membership.ts'
 import type { Ack, GossipMessage, IndirectPing, Nack, Ping } from './messages.ts'
@@ -30,6 +31,7 @@ export class Probing {
   readonly #knobs: ProbeKnobs
   readonly #prober: SwimProber
   readonly #relays: Relays
+  readonly #doubts = new Doubts()
 
   constructor(parts: Parts, knobs: ProbeKnobs) {
     this.#parts = parts
@@ -49,6 +51,7 @@ export class Probing {
   abandon(nowMs: number): void {
     this.#prober.abandon(nowMs)
     this.#relays.clear()
+    this.#doubts.clear()
   }
 
   hear(message: Ping | IndirectPing | Ack | Nack, from: SocketAddress): void {
@@ -58,7 +61,7 @@ export class Probing {
       case 'indirectPing':
         return this.#pingFor(message, from)
       case 'ack':
-        return this.#hearAck(message.sequence)
+        return this.#hearAck(message.sequence, from)
       case 'nack':
         return this.#prober.nack(message.sequence)
     }
@@ -81,29 +84,67 @@ export class Probing {
   #pingFor(request: IndirectPing, from: SocketAddress): void {
     const to = { address: request.target, port: request.port }
     if (!isUsableAddress(to.address) || to.port === 0) return
-    const { self } = this.#parts.members
     const sequence = this.#prober.nextSequence()
     const asked = { to: sourceOf(request) ?? from, sequence: request.sequence, wantsNack: request.nack }
     if (!this.#relays.add(sequence, asked, this.#parts.clock.monotonicMs())) return
-    const source = { sourceAddress: self.address, sourcePort: self.port, sourceNode: self.name }
-    this.#send(request.node, socketOf(to), { type: 'ping', sequence, node: request.node, ...source })
+    this.#send(request.node, socketOf(to), this.#ping(request.node, sequence))
     this.#armRelays()
   }
 
-  #hearAck(sequence: number): void {
+  #ping(node: string, sequence: number): Ping {
+    const { address, port, name } = this.#parts.members.self
+    return { type: 'ping', sequence, node, sourceAddress: address, sourcePort: port, sourceNode: name }
+  }
+
+  #hearAck(sequence: number, from: SocketAddress): void {
+    const helper = this.#prober.helpers.find(({ name }) => this.#memberAt(name, from))
     const answered = this.#prober.ack(sequence)
     if (answered !== undefined) {
-      this.#answered(answered, false)
+      this.#answered(answered, helper && { way: 'relay', by: helper.name })
       return this.#armProbe()
     }
+    const doubted = this.#doubts.ack(sequence)
+    if (doubted !== undefined) return this.#answered(doubted, undefined)
     const relay = this.#relays.ack(sequence)
     if (relay) this.#tell(relay, 'ack')
   }
 
-  #answered(name: string, isDeafToUdp: boolean): void {
-    this.#parts.membership.answered(name)
-    const member = this.#parts.members.get(name)
-    if (member && isDeafToUdp !== (member.isDeafToUdp ?? false)) member.isDeafToUdp = isDeafToUdp
+  #answered(name: string, detour: Detour | undefined): void {
+    const { membership, members, clock, timers, carryOut } = this.#parts
+    membership.answered(name)
+    const member = members.get(name)
+    if (!member) return
+    member.answeredMs = clock.monotonicMs()
+    if (detour?.way !== 'relay') {
+      this.#doubts.end(name)
+      const effects = membership.reachedBy(member, detour)
+      if (effects.length > 0) carryOut(effects)
+    } else if (member.detour?.way !== 'relay') {
+      this.#doubts.begin({ name, by: detour.by, sequence: this.#prober.nextSequence() })
+      if (!timers.isArmed('detours')) timers.arm('detours', member.answeredMs, this.#pingDoubted)
+    }
+  }
+
+  readonly #pingDoubted = (nowMs: number): void => {
+    const { members, sender, timers } = this.#parts
+    for (const doubt of this.#doubts.take()) {
+      const member = members.get(doubt.name)
+      // Without news in the packet: news is sent a limited number of times, and this path probably loses it.
+      if (!member) this.#doubts.end(doubt.name)
+      else if (doubt.pingsLeft > 0) sender.toStranger(socketOf(member), this.#ping(member.name, doubt.sequence))
+      else supervise('gossip ping by TCP', this.#settle(member, doubt))
+    }
+    if (this.#doubts.size > 0) timers.arm('detours', nowMs + this.#knobs.probeTimeoutMs / 2, this.#pingDoubted)
+  }
+
+  /** No ping by UDP was answered. A ping by TCP decides whether the member needs the relay. */
+  async #settle(member: Member, doubt: Doubt): Promise<void> {
+    const { exchange, membership, carryOut } = this.#parts
+    const { disableTcpPings, probeTimeoutMs } = this.#knobs
+    const ping = this.#ping(member.name, doubt.sequence)
+    const byTcp = !disableTcpPings && (await exchange.ping(socketOf(member), ping, probeTimeoutMs))
+    if (this.#doubts.ack(doubt.sequence) === undefined || isDeadOrLeft(member)) return
+    carryOut(membership.reachedBy(member, byTcp ? { way: 'tcp' } : { way: 'relay', by: doubt.by }))
   }
 
   #tell({ to, sequence }: Relay, type: 'ack' | 'nack'): void {
@@ -141,7 +182,7 @@ export class Probing {
       case 'pingStream':
         return supervise('gossip ping by TCP', this.#pingStream(action))
       case 'answered':
-        return this.#answered(action.name, true)
+        return this.#answered(action.name, { way: 'tcp' })
       case 'accuse':
         this.#parts.carryOut(this.#parts.membership.accuse(action.name, action.incarnation, nowMs))
     }

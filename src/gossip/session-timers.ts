@@ -5,7 +5,7 @@
  */
 import type { Clock, Timer } from '../lib/clock.ts'
 
-type TimerName = 'probe' | 'gossip' | 'pushPull' | 'suspicion' | 'relays' | 'inbox'
+type TimerName = 'probe' | 'gossip' | 'pushPull' | 'suspicion' | 'relays' | 'detours' | 'inbox'
 
 export class Timers {
   readonly #clock: Clock

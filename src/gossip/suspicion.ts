@@ -24,7 +24,7 @@ export function suspicionTimes(knobs: Knobs, members: number): SuspicionTimes {
   return { wanted, minMs, maxMs: suspicionMaxTimeoutMult * minMs }
 }
 
-/** A live member refutes within a second. If it does not, any proof of its life is wrong after this time. */
+/** A live member refutes within a second. If it does not, it needs a fresh proof of its life after this time. */
 const SPARED_MS = 3000
 
 export class Suspicion {
@@ -57,9 +57,14 @@ export class Suspicion {
   spare(nowMs: number): boolean {
     if (this.#isSpared) return false
     this.#isSpared = true
+    this.prolong(nowMs)
+    return true
+  }
+
+  /** The suspect has 3 s from now on. */
+  prolong(nowMs: number): void {
     this.#times = { wanted: 0, minMs: SPARED_MS, maxMs: SPARED_MS }
     this.#startMs = nowMs
-    return true
   }
 
   /** When the suspect counts as dead. */

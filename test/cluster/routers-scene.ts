@@ -51,14 +51,14 @@ export class RoutersScene {
   readonly #hosts: ReadonlyMap<string, Host>
   readonly #routers: ReadonlyMap<RouterName, Router>
   readonly #speakers = new Map<NodeName, ClusterProgram>()
-  readonly #controllerDirectory: string
+  readonly controllerDirectory: string
   #addresses: Addresses = {}
 
   constructor(hosts: readonly Host[], world: GuideWorld, controller: { program: ClusterProgram; directory: string }) {
     this.#hosts = new Map(hosts.map((host) => [host.name, host]))
     this.world = world
     this.controller = controller.program
-    this.#controllerDirectory = controller.directory
+    this.controllerDirectory = controller.directory
     const place = (name: RouterName) => ({ name, host: this.host(name), directory: filesOf(name) })
     const frr = (name: RouterName) => new Frr(place(name), ['zebra', 'bfdd'])
     this.frr = { 'router-1': frr('router-1'), 'router-2': frr('router-2') }
@@ -186,7 +186,7 @@ export class RoutersScene {
 
   /** What starts a program there. */
   podCommand(pod: NodeName | 'controller', program: string): readonly string[] {
-    const directory = pod === 'controller' ? this.#controllerDirectory : runDirectoryOf(pod)
+    const directory = pod === 'controller' ? this.controllerDirectory : runDirectoryOf(pod)
     const tool = program === 'vtysh' ? [LAUNCHER, 'vtysh', '--run-dir', directory] : [program]
     return pod === 'controller' ? tool : ['ip', 'netns', 'exec', pod, ...tool]
   }

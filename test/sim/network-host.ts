@@ -24,6 +24,8 @@ export type Surroundings = Readonly<{
   hostAt(address: string): Host | undefined
   delayMs(from: number, to: number): number | null
   isCut(from: number, to: number): boolean
+  /** Whether a firewall drops what the host with this address sends there. */
+  isClosed(from: string, to: SocketAddress): boolean
   /** What is on the wire, for who listens there; true: it was taken off. */
   overheard(datagram: WireDatagram): boolean
 }>
@@ -179,7 +181,7 @@ export class Host implements Network {
     this.sent.bytes += bytes.length
     const target = this.#around.hostAt(to.address)
     const delayMs = target === undefined ? null : this.delayTo(target)
-    if (target === undefined || delayMs === null) return
+    if (target === undefined || delayMs === null || this.#around.isClosed(address, to)) return
     const datagram = { from: { address, port: local.port }, to, bytes: new Uint8Array(bytes) }
     if (this.#around.overheard(datagram)) return
     this.clock.after(delayMs, () => {
@@ -198,7 +200,8 @@ export class Host implements Network {
     const target = this.#around.hostAt(attempt.to.address)
     const thereMs = target === undefined || target.isDead ? null : this.delayTo(target)
     const backMs = target === undefined ? null : target.delayTo(this)
-    if (target === undefined || thereMs === null || backMs === null) {
+    const isClosed = this.#around.isClosed(attempt.from.address, attempt.to)
+    if (target === undefined || thereMs === null || backMs === null || isClosed) {
       this.clock.after(attempt.retryMs, () => this.#dial(attempt, answer))
       attempt.retryMs *= 2
       return

@@ -13,6 +13,7 @@ import { ANY, type DelayMs, Paths } from './network-paths.ts'
 export class SimNetwork {
   readonly #clock: Clock
   readonly #paths: Paths
+  readonly #closed = new Set<string>()
   readonly #hosts = new Map<string, Host>()
   readonly #ids = new Map<string, number>()
   /** Somebody listens on the wire: hears every datagram that is sent, but for those that get lost, and takes it off or not. */
@@ -38,6 +39,7 @@ export class SimNetwork {
       hostAt: (at) => this.#hosts.get(at),
       delayMs: (from, to) => this.#paths.fate(from, to),
       isCut: (from, to) => this.#paths.isCut(from, to),
+      isClosed: (from, to) => this.#closed.size > 0 && this.#closed.has(`${from} ${to.address} ${to.port}`),
       overheard: (datagram) => this.onDatagram(datagram),
     })
     for (const one of addresses) {
@@ -66,14 +68,20 @@ export class SimNetwork {
     )
   }
 
+  /** A firewall drops datagrams and new connections to this port between two hosts, in both directions. */
+  closePort(one: string, other: string, port: number): void {
+    this.#closed.add(`${one} ${other} ${port}`).add(`${other} ${one} ${port}`)
+  }
+
   /** Somebody sends a datagram in the name of another one. */
   forge(datagram: WireDatagram): void {
     this.#hosts.get(datagram.to.address)?.receiveDatagram(datagram)
   }
 
-  /** Ends all partitions; loss and delay stay. */
+  /** Ends all partitions and opens all ports; loss and delay stay. */
   heal(): void {
     this.#paths.heal()
+    this.#closed.clear()
   }
 
   /** The host loses its power: it says and hears nothing any more, and nobody is told. Its timers are the test's matter. */

@@ -12,7 +12,7 @@ import type { Clock } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import { fieldAt, listAt, textAt } from '../../lib/unchecked.ts'
 import { type MissingInterface, readMissingInterface } from '../daemon/missing-interface.ts'
-import { CONDITION_PREFIX, type NodeCode } from '../daemon/node-codes.ts'
+import { CONDITION_PREFIX, type NodeCode, TORN_CODES } from '../daemon/node-codes.ts'
 import { isSpeakerPod } from '../daemon/speaker-pods.ts'
 
 /** All calls within this time share one answer: thousands of Services can become silent at once. */
@@ -22,8 +22,13 @@ const DRAIN_ON_CORDON = '--drain-on-cordon'
 
 export type SpeakerSurveyOptions = Readonly<{ api: KubeApi; namespace: string; clock: Clock; log: Log }>
 
-/** What makes a speaker a later choice on Layer 2, and only the speaker can see. */
-const LINK_CODES = ['noCarrier', 'interfaceMissing', 'poolOutsideNetworks'] as const satisfies readonly NodeCode[]
+/** What only a speaker can see: what makes it a later choice on Layer 2, and closed paths to other speakers. */
+const LINK_CODES = [
+  'noCarrier',
+  'interfaceMissing',
+  'poolOutsideNetworks',
+  ...TORN_CODES,
+] as const satisfies readonly NodeCode[]
 const LONGEST_FINDING = 500
 
 /** The sentences in which a speaker reports these findings, by code. */

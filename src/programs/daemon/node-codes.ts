@@ -7,6 +7,8 @@ import type { Finding } from './finding.ts'
  */
 export const NODE_CODES = {
   speakerUnreached: 'error',
+  ringTorn: 'error',
+  speakerRelayed: 'warning',
   speakerUnwatched: 'warning',
   reversePathFilter: 'warning',
   mtuDiffers: 'warning',
@@ -22,6 +24,9 @@ export const NODE_CODES = {
 } as const satisfies Record<string, Finding['severity']>
 
 export type NodeCode = keyof typeof NODE_CODES
+
+/** The port of the member list is closed between live speakers. Speakers say so at once, and `status` shows it. */
+export const TORN_CODES = ['ringTorn', 'speakerRelayed'] as const satisfies readonly NodeCode[]
 
 /** Before the code, in the type of a condition. */
 export const CONDITION_PREFIX = 'metallb.io/'

@@ -32,6 +32,7 @@ import type { SecondLook } from './look/second-look.ts'
 import type { Stations } from './look/stations.ts'
 import { lookAtNode } from './node/look-at-node.ts'
 import { NodeCheck } from './node/node-check.ts'
+import { tornFindings } from './node/torn-ring.ts'
 import { LastState } from './restart/last-state.ts'
 import { RememberingSource } from './restart/remembering-source.ts'
 import { type Discovery, type DiscoveryPlace, PodDiscovery } from './ring/discovery.ts'
@@ -153,7 +154,10 @@ function openReports(parts: Reported, { kube, flags, ...place }: Told): Reports 
     uidOfPeer: (name) => speaker.uidOf({ kind: 'BGPPeer', namespace: place.namespace, name }),
   })
   membership?.onEvent((event) => reports.event(event))
-  membership?.onChange(() => reports.othersChanged())
+  membership?.onChange(() => {
+    reports.othersChanged()
+    reports.torn(tornFindings(flags['node-name'], membership.config.bind.port, membership.ring.members()))
+  })
   conflicts.onEvent((event) => reports.event(event))
   parts.look.listen({
     report: (report) => reports.found(findingsOf(report), 'look'),

@@ -33,6 +33,7 @@ export function screenOf(document: StatusDocument, layout: Layout): Printout {
     conflicts(document),
     layer2(document),
     sessions(document),
+    ring(document),
     nodes(document),
     pools(document),
   ].filter((section) => section !== null)
@@ -113,6 +114,20 @@ function sessions({ sessions: rows }: StatusDocument): ScreenSection | null {
 function sessionItem({ peer, router, node, vrf, state, message }: SessionRow): Item {
   const where = vrf === '' ? '' : ` in VRF ${vrf}`
   return { head: `${node} to ${peer} (${router})${where}: ${state}`, sentences: message === '' ? [] : [message] }
+}
+
+/** Both ends of a closed path say the same sentence, which is shown once. */
+function ring({ nodes: rows }: StatusDocument): ScreenSection | null {
+  const said = rows.flatMap(({ name, torn = [] }) =>
+    torn.map((one) => ({ name, text: `${one.message} (${one.code})` })),
+  )
+  const items = Array.from(
+    Map.groupBy(said, ({ text }) => text),
+    ([text, by]) => {
+      return { head: by.map(({ name }) => name).join(', '), sentences: [text] }
+    },
+  )
+  return items.length === 0 ? null : { title: 'SPEAKERS', summary: 'a port is closed between nodes', items }
 }
 
 function nodes({ nodes: rows }: StatusDocument): ScreenSection {

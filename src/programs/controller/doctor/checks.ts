@@ -7,7 +7,7 @@ import { EXCLUDE_LABEL } from '../../../model/node.ts'
 import type { L2AdvertisementSpec, LabelSelector } from '../../../model/resources.generated.ts'
 import { isIntended, type Unannounced } from '../../../plan/unannounced.ts'
 import { type Finding, splitSentence } from '../../daemon/finding.ts'
-import { CONDITION_PREFIX, NODE_CODES, type NodeCode } from '../../daemon/node-codes.ts'
+import { CONDITION_PREFIX, NODE_CODES, type NodeCode, TORN_CODES } from '../../daemon/node-codes.ts'
 import { sentenceOf } from '../../daemon/problem-log.ts'
 import { advertisementWarnings } from '../../warnings/advertisements.ts'
 import { withoutTaken } from '../../warnings/overlaps.ts'
@@ -76,7 +76,7 @@ export const CHECKS: readonly Check[] = [
       return obstacle ? [symptom(obstacle.reason, 'error', obstacle.message)] : []
     },
   },
-  onNodes('speakers', 'all speakers reach each other', 'speakerUnreached'),
+  onNodes('speakers', 'all speakers reach each other', 'speakerUnreached', ...TORN_CODES),
   onNodes('speakers', 'all speakers watch each other', 'speakerUnwatched'),
   {
     group: 'cluster',
@@ -156,14 +156,16 @@ function ofService(key: string, { reason, message }: Condition): Symptom {
 }
 
 /** What the speakers have found on their nodes. */
-function onNodes(group: string, title: string, code: NodeCode): Check {
+function onNodes(group: string, title: string, ...codes: readonly NodeCode[]): Check {
   const find = ({ states }: Snapshot): readonly Symptom[] =>
     states().flatMap((state) => {
       const node = textAt(state, 'metadata', 'name').replace(/^speaker-/, '')
-      const condition = conditionOf(state, `${CONDITION_PREFIX}${code}`)
-      return condition['status'] === 'True'
-        ? [symptom(code, NODE_CODES[code], textAt(condition, 'message'), `Node ${node}`)]
-        : []
+      return codes.flatMap((code) => {
+        const condition = conditionOf(state, `${CONDITION_PREFIX}${code}`)
+        return condition['status'] === 'True'
+          ? [symptom(code, NODE_CODES[code], textAt(condition, 'message'), `Node ${node}`)]
+          : []
+      })
     })
   return { group, title, find }
 }

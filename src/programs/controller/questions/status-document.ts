@@ -84,6 +84,8 @@ export type NodeRow = Readonly<{
   networkUnavailable: boolean
   /** Present if the node is not ready and has the taint out-of-service. */
   outOfService?: true
+  /** Present if the port of the member list is closed between its speaker and others, with the speaker's sentences. */
+  torn?: readonly Readonly<{ code: string; message: string }>[]
   /** The internal addresses of the node. */
   addresses: readonly string[]
   /** Number of Services that it answers for on Layer 2, and that it sends routes for. */

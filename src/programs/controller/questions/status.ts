@@ -16,6 +16,7 @@ import type { Service } from '../../../model/service.ts'
 import { isIntended } from '../../../plan/unannounced.ts'
 import { sentenceFor } from '../../daemon/finding.ts'
 import { heldBack } from '../../daemon/held-back.ts'
+import { TORN_CODES } from '../../daemon/node-codes.ts'
 import { podOf } from '../../daemon/own-pod.ts'
 import { HELD_BACK } from '../../daemon/problem-log.ts'
 import type { AnnouncedBy } from '../announcers.ts'
@@ -122,6 +123,8 @@ export function nodeRows(
     const { name, isLost, excluded, leaving, drain, networkUnavailable, addresses } = node
     const own = counts.get(name) ?? []
     const layer2 = own.filter(({ protocol }) => protocol === 'layer2').length
+    const links = isLost ? undefined : speakers?.get(name)?.links
+    const torn = TORN_CODES.flatMap((code) => (links?.[code] ? { code, message: links[code] } : []))
     return {
       name,
       ready: !isLost,
@@ -131,6 +134,7 @@ export function nodeRows(
       drained: drain ?? (isDrained(node, drainsOf(node, speakers)) ? 'cordoned' : null),
       networkUnavailable,
       ...(node.outOfService && { outOfService: true }),
+      ...(torn.length > 0 && { torn }),
       addresses: addresses.map(formatIp),
       announces: announcers && { layer2, bgp: own.length - layer2 },
     }

@@ -32,10 +32,11 @@ export function lookAtNode({ speaker, membership, routing, links, excludeInterfa
 
 function ringOf(node: string, { ring, config }: NonNullable<Reported['membership']>): NodeScene['ring'] {
   const others = ring.members().filter((member) => member.name !== node && isLive(member))
-  const companions = others.map(({ name, address, meta, isDeafToUdp }): Companion => {
+  const companions = others.map(({ name, address, meta, detour }): Companion => {
     const watch = ring.watchOf(name)
     const mtu = decodeMetadata(meta)?.mtu ?? 0
-    return { name, address, mtu, isWatched: watch === null ? null : watch === 'Up', isDeafToUdp: isDeafToUdp === true }
+    const isDeafToUdp = detour?.way === 'tcp'
+    return { name, address, mtu, isWatched: watch === null ? null : watch === 'Up', isDeafToUdp }
   })
   const { address, port } = config.bind
   return { address, port, watchPort: config.watch?.port ?? 0, companions, unreached: ring.absent() }

@@ -25,8 +25,9 @@ import { HealthGates, type HealthGatesOptions } from './health-gates.ts'
 import { Lookout, type LookoutOptions } from './lookout.ts'
 import type { Membership } from './membership.ts'
 import { type Advertised, advertisedIn, ownLinks } from './own-links.ts'
-import { Ring, type WatchHooks } from './ring.ts'
+import { Ring } from './ring.ts'
 import { type RingConfig, ringSettings } from './ring-config.ts'
+import type { WatchHooks } from './ring-watch.ts'
 
 export type MembershipOptions = Readonly<{
   config: RingConfig

@@ -49,6 +49,14 @@ export class RingLog {
     this.#log.warn(message, { event: 'speakerLost', node })
   }
 
+  /** The way to a member has changed. One lost packet can cause the way by TCP, so only `doctor` tells of that way. */
+  detour({ name: node, detour }: MemberView): void {
+    if (!detour || detour.way === 'tcp') return
+    const [event, way] = detour.way === 'relay' ? ['speakerRelayed', `through ${detour.by}`] : ['ringTorn', 'the watch']
+    const message = `the speaker of node ${node} answers only ${way}; open the port of the member list (TCP and UDP) between the nodes`
+    this.#log.warn(message, { event, node })
+  }
+
   /** Logs this at most once a minute, since anybody who can write to the ring can accuse without end. */
   accused(from: string): void {
     const nowMs = this.#clock.monotonicMs()

@@ -6,8 +6,9 @@ import type { Watched } from '../../../bfd/watches.ts'
 import type { Gossip, GossipListener, MemberView } from '../../../gossip/session.ts'
 import { createLog } from '../../../lib/log.ts'
 import type { SocketAddress } from '../../../lib/sockets.ts'
-import { Ring, type WatchHooks } from './ring.ts'
+import { Ring } from './ring.ts'
 import { decodeMetadata, encodeMetadata, type Metadata } from './ring-metadata.ts'
+import type { WatchHooks } from './ring-watch.ts'
 
 const DROPS = {
   truncated: 0,
@@ -87,6 +88,7 @@ async function rig({ watched = true } = {}) {
   const watches = {
     set: (wanted: readonly Watched[]) => void (world.watching = wanted),
     isUp: (name: string) => up.has(name),
+    poll: () => false,
     *states() {},
     close: () => void note('close watch'),
   }
@@ -224,10 +226,10 @@ test('only what is new is said', async () => {
 })
 
 test('without a watch it says so, and watches nobody', async () => {
-  const { take, heard, world, ring } = await rig({ watched: false })
+  const { take, heard, world, ring, hooks } = await rig({ watched: false })
   assert.deepEqual(take(), ['0 meta 0'], 'nobody listens yet')
   heard(member('b', 2))
-  assert.deepEqual([world.watching, ring.isUp('b'), ring.watchOf('b')], [[], false, null])
+  assert.deepEqual([world.watching, hooks.gossip?.hasProofOfLife('b'), ring.watchOf('b')], [[], false, null])
 })
 
 test('live members with a watch are watched, the dead are looked for, and those that have left are not', async () => {

@@ -6,7 +6,6 @@
  *
  * This class connects the parts: gossip knows the members, the watch observes them, and the plan gets the view of both.
  */
-import type { Watched, Watches } from '../../../bfd/watches.ts'
 import type { Gossip, MemberView } from '../../../gossip/session.ts'
 import { type Clock, sleep, type Timer, within } from '../../../lib/clock.ts'
 import type { Log } from '../../../lib/log.ts'
@@ -16,20 +15,17 @@ import { VERSION } from '../../../lib/version.ts'
 import type { Discovery } from './discovery.ts'
 import type { DrainStep } from './drain-steps.ts'
 import { GateTally } from './gate-tally.ts'
-import { LostMembers, watchedOf } from './lost-members.ts'
 import { type Bearer, NodeName } from './node-name.ts'
 import { RingLog } from './ring-log.ts'
 import { decodeMetadata, encodeMetadata, type Metadata } from './ring-metadata.ts'
 import { isLive, RingSearch } from './ring-search.ts'
 import { type RingMember, type RingView, ringView } from './ring-view.ts'
-import { watchPeers } from './watch-peers.ts'
+import { RingWatch, type RingWatchOptions } from './ring-watch.ts'
 
 /** The first plan waits this long for the others to be found. */
 const JOIN_MS = 2000
 /** Another machine has our name: it may be free after this time. */
 const AWAY_MS = 5000
-/** Packets of a lost member arrive again, but it did not answer: ask again after this time. */
-const REUNITE_MS = 1000
 /** By then each side has given up the addresses of the other, and clients can be told the right owner. */
 const REUNITED_MS = 1000
 /** Most names of dead members to remember, since names can be made up. */
@@ -50,8 +46,7 @@ export type RingOptions = Readonly<{
   /** Random, new for each process. */
   start: string
   openGossip(meta: Uint8Array): Promise<Gossip>
-  /** Null: there is no watch. */
-  openWatches(hooks: WatchHooks): RingWatches | null
+  openWatches: RingWatchOptions['openWatches']
   discovery: Discovery
   /** The MAC address at which the kernel reaches a member; null if it does not know. */
   macOf(address: string): string | null
@@ -61,18 +56,12 @@ export type RingOptions = Readonly<{
   onRefuted(): void
 }>
 
-/** What the ring uses of the watch. */
-export type RingWatches = Pick<Watches, 'set' | 'isUp' | 'states' | 'close'>
-
-export type WatchHooks = Readonly<{ onUp(name: string): void; onLost(name: string): void }>
-
 export class Ring {
   /** What members tell about health gates, as of the last view. */
   readonly gates = new GateTally()
   readonly #options: RingOptions
   #gossip: Gossip
-  readonly #watches: RingWatches | null
-  readonly #lost = new LostMembers()
+  readonly #watch: RingWatch
   #search: RingSearch
   readonly #name: NodeName
   readonly #said: RingLog
@@ -104,14 +93,9 @@ export class Ring {
     })
     this.#own = own
     this.#published = encodeMetadata(own)
-    this.#watches = options.openWatches({
-      onUp: (name) => {
-        options.log.debug?.('this speaker and another watch each other', { event: 'watchUp', node: name })
-        supervise('hearing a lost speaker', this.#reunite(name))
-      },
-      onLost: (name) => this.#declareDead(name),
-    })
-    if (!this.#watches) this.say({ watchPort: 0 })
+    const onLost = (name: string) => this.#said.lost(name)
+    this.#watch = new RingWatch({ ...options, gossip: () => this.#gossip, onLost })
+    if (!this.#watch.watches) this.say({ watchPort: 0 })
   }
 
   /** Binds the sockets. Throws a Fault if it cannot. */
@@ -146,14 +130,14 @@ export class Ring {
       onNamesake: (namesake) => {
         if (!this.#leaving) this.#name.told(namesake)
       },
-      hasProofOfLife: (name) => this.isUp(name),
+      onDetour: (member) => {
+        this.#said.detour(member)
+        this.#tell()
+      },
+      hasProofOfLife: (name) => this.#watch.isUp(name),
+      hasFreshProof: (member) => this.#watch.hasFreshProof(member),
     })
     return gossip
-  }
-
-  /** Whether the watch of a member shows that it lives. */
-  isUp(name: string): boolean {
-    return this.#watches?.isUp(name) ?? false
   }
 
   /** Searches for the others. Resolves when it has found them, or soon. Goes on for those that did not answer. */
@@ -208,7 +192,7 @@ export class Ring {
   async #stayAway(): Promise<void> {
     this.#search.stop()
     this.#gossip.close()
-    this.#watch()
+    this.#updateWatch()
     await new Promise<void>((resolve) => (this.#return = this.#options.clock.after(AWAY_MS, resolve)))
     this.#name.forget()
     this.#gossip = this.#listenTo(await this.#options.openGossip(this.#published))
@@ -216,7 +200,7 @@ export class Ring {
   }
 
   #newSearch(): RingSearch {
-    const onPlaces = (places: readonly SocketAddress[]): void => this.#lost.keepAt(places)
+    const onPlaces = (places: readonly SocketAddress[]): void => this.#watch.lost.keepAt(places)
     return new RingSearch({ ...this.#options, gossip: this.#gossip, onPlaces })
   }
 
@@ -237,6 +221,7 @@ export class Ring {
     if (Buffer.compare(bytes, this.#published) === 0) return
     this.#published = bytes
     this.#gossip.setMeta(bytes)
+    this.#watch.said(this.#own)
     this.#tell()
   }
 
@@ -296,7 +281,7 @@ export class Ring {
 
   /** The state of the watch of a member, in the words of RFC 5880; null if it has none. */
   watchOf(name: string): string | null {
-    for (const watch of this.#watches?.states() ?? []) if (watch.name === name) return watch.state
+    for (const watch of this.#watch.watches?.states() ?? []) if (watch.name === name) return watch.state
     return null
   }
 
@@ -320,7 +305,7 @@ export class Ring {
     this.#leaving = true
     this.#search.stop()
     const view = this.view()
-    this.#watches?.close()
+    this.#watch.close()
     if (this.#isAway) return // others would take it for the leave of the machine with our name
     await this.#gossip.leave(LEAVE_MS)
     if (!view || view.speakers.size < 2) return
@@ -332,7 +317,7 @@ export class Ring {
     this.#leaving = true
     this.#return?.cancel()
     this.#search.stop()
-    this.#watches?.close()
+    this.#watch.close()
     this.#gossip.close()
   }
 
@@ -346,6 +331,7 @@ export class Ring {
   #heard(member: MemberView): void {
     const { name, state, meta } = member
     if (name !== this.#options.node) this.#said.heard(member)
+    this.#watch.heard(member)
     if (state === 'dead') this.#dead.add(name)
     if (state === 'dead' && this.unreached().length > 0) this.seek() // the last one: this node may be cut off
     const [oldest] = this.#dead.size > MOST_DEAD ? this.#dead : []
@@ -356,19 +342,6 @@ export class Ring {
     this.#tell()
   }
 
-  /** Packets pass again between us and a member that is dead here. We are dead there, too, so both must hear of it. */
-  async #reunite(name: string): Promise<void> {
-    const place = this.#lost.get(name)
-    if (!place || this.#leaving || !this.isUp(name)) return
-    if ((await this.#gossip.join([place])) > 0) return
-    this.#options.clock.after(REUNITE_MS, () => supervise('hearing a lost speaker', this.#reunite(name)))
-  }
-
-  #declareDead(name: string): void {
-    this.#said.lost(name)
-    this.#gossip.declareDead(name)
-  }
-
   /** Runs once for all changes of one turn. */
   #tell(): void {
     if (this.#changed) return
@@ -377,23 +350,13 @@ export class Ring {
       this.#changed = false
       if (this.#leaving) return
       if (!this.#isAway && (this.#own.announces || !this.isAlone)) supervise('joining the ring', this.#appear())
-      this.#watch()
+      this.#updateWatch()
       for (const listener of this.#listeners) listener()
     })
   }
 
-  #watch(): void {
-    if (this.#isAway) this.#watches?.set([])
-    if (!this.#watches || this.#isAway) return
-    const { node } = this.#options
-    const live = new Map<string, Watched>()
-    for (const member of this.members()) {
-      if (member.name === node) continue
-      const watched = watchedOf(member)
-      this.#lost.heard(member, watched)
-      if (watched && isLive(member)) live.set(member.name, watched)
-    }
-    const watched = watchPeers(node, [...live.keys(), node]).flatMap((name) => live.get(name) ?? [])
-    this.#watches.set([...watched, ...this.#lost.toWatch(node, live)])
+  #updateWatch(): void {
+    if (this.#isAway) this.#watch.watches?.set([])
+    else this.#watch.update()
   }
 }

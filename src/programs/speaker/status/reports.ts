@@ -79,12 +79,15 @@ export class Reports {
   readonly #sessionStates: SessionStates
   readonly #state: ConfigurationState
   readonly #own: ObjectSource
+  readonly #node: string
   #owner: Owner | null = null
+  #torn: readonly Finding[] = []
   #hasToldOfLabels = false
 
   constructor(options: ReportsOptions) {
     const { api, namespace, node, ring, reportsBgp, reachable, decided, clock, log } = options
     const pace = new Pace(clock, { node, ring, reachable, free: decided })
+    this.#node = node
     const versions = new Versions()
     const owner = () => this.#owner
     const writerTo = (to: KubeApi) => {
@@ -203,6 +206,18 @@ export class Reports {
   /** Takes the networks that this speaker tells of, and the strangers in them. */
   surrounded(surrounding: Surrounding): void {
     this.#state.surrounded(surrounding)
+  }
+
+  /** Takes the findings about closed paths to other speakers. Each new finding is an Event of this Node, too. */
+  torn(findings: readonly Finding[]): void {
+    const fresh = findings.filter(({ message }) => !this.#torn.some((told) => told.message === message))
+    if (fresh.length === 0 && findings.length === this.#torn.length) return
+    this.#torn = findings
+    this.#state.found(findings, 'ring')
+    const object = { kind: 'Node', namespace: '', name: this.#node }
+    for (const { code: reason, message } of fresh) {
+      this.#writer.event({ object, uid: this.#node, type: 'Warning', reason, message })
+    }
   }
 
   /** Writes an Event about an object, when there is time. */

@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * What the ring does with the watch: whom it watches, and what follows when the watch and the member list disagree.
+ *
+ * If the port of the member list is closed, a member stays in the ring as long as it answers the watch, so each address
+ * keeps one owner. No news passes then. That is safe only while both sides know each other's metadata: a node that is
+ * drained would otherwise leave its addresses to one that has not heard of it. So a speaker whose metadata changes ends
+ * these watches, and both sides announce without each other.
+ */
+import type { Watched, Watches } from '../../../bfd/watches.ts'
+import type { Gossip, MemberView } from '../../../gossip/session.ts'
+import type { Clock } from '../../../lib/clock.ts'
+import type { Log } from '../../../lib/log.ts'
+import { supervise } from '../../../lib/supervise.ts'
+import { LostMembers, watchedOf } from './lost-members.ts'
+import { encodeMetadata, type Metadata } from './ring-metadata.ts'
+import { isLive } from './ring-search.ts'
+import { watchPeers } from './watch-peers.ts'
+
+/** Packets of a lost member arrive again, but it did not answer: ask again after this time. */
+const REUNITE_MS = 1000
+
+/** What the ring uses of the watch. */
+export type RingWatches = Pick<Watches, 'set' | 'isUp' | 'poll' | 'states' | 'close'>
+
+export type WatchHooks = Readonly<Record<'onUp' | 'onLost' | 'onEnded', (name: string) => void>>
+
+export type RingWatchOptions = Readonly<{
+  node: string
+  /** Null: there is no watch. */
+  openWatches(hooks: WatchHooks): RingWatches | null
+  gossip(): Pick<Gossip, 'members' | 'join' | 'declareDead'>
+  /** The watch has found the member dead; the member list hears of it next. */
+  onLost(name: string): void
+  clock: Clock
+  log: Log
+}>
+
+export class RingWatch {
+  readonly lost = new LostMembers()
+  /** Null: there is no watch. */
+  readonly watches: RingWatches | null
+  readonly #options: RingWatchOptions
+  /** Members that have missed a change of our metadata. They are not watched until they are back in the ring. */
+  readonly #uninformed = new Set<string>()
+  /** The part of our metadata that decides announcements, and when it last changed. */
+  #decisive: Uint8Array = new Uint8Array(0)
+  #changedMs = 0
+  #isClosed = false
+
+  constructor(options: RingWatchOptions) {
+    this.#options = options
+    this.watches = options.openWatches({
+      onUp: (name) => {
+        options.log.debug?.('this speaker and another watch each other', { event: 'watchUp', node: name })
+        supervise('hearing a lost speaker', this.#reunite(name))
+      },
+      onLost: (name) => this.#declareDead(name),
+      onEnded: (name) => {
+        if (this.#keptByWatch().includes(name)) this.#declareDead(name)
+      },
+    })
+  }
+
+  /** Whether the watch of a member shows that it lives. */
+  isUp(name: string): boolean {
+    return this.watches?.isUp(name) ?? false
+  }
+
+  /** Takes news of a member. A suspect is asked for the answer that `hasFreshProof` needs. */
+  heard({ name, state }: MemberView): void {
+    if (state === 'suspect') this.watches?.poll(name)
+    else if (state !== 'dead') this.#uninformed.delete(name)
+  }
+
+  /** Whether a suspect whose time is over stays in the ring: it still answers the watch, and knows our metadata. */
+  hasFreshProof({ name, answeredMs = -Infinity }: MemberView): boolean {
+    if (!this.watches?.poll(name)) return false
+    if (answeredMs < this.#changedMs) this.#uninformed.add(name)
+    return !this.#uninformed.has(name)
+  }
+
+  /** Takes our own metadata. MAC addresses change with each Pod, and decide no announcement. */
+  said(own: Metadata): void {
+    const decisive = encodeMetadata({ ...own, macs: [], mtu: 0 })
+    if (Buffer.compare(decisive, this.#decisive) === 0) return
+    this.#decisive = decisive
+    this.#changedMs = this.#options.clock.monotonicMs()
+    for (const name of this.#keptByWatch()) {
+      this.#uninformed.add(name)
+      this.#options.gossip().declareDead(name)
+    }
+  }
+
+  /** Watches those of the present and the lost members that are this node's share. */
+  update(): void {
+    if (!this.watches) return
+    const { node, gossip } = this.#options
+    const live = new Map<string, Watched>()
+    for (const member of gossip().members()) {
+      if (member.name === node) continue
+      const watched = watchedOf(member)
+      this.lost.heard(member, watched)
+      if (watched && isLive(member)) live.set(member.name, watched)
+    }
+    const watched = watchPeers(node, [...live.keys(), node]).flatMap((name) => live.get(name) ?? [])
+    const all = [...watched, ...this.lost.toWatch(node, live)]
+    for (const name of this.#uninformed) if (!live.has(name) && !this.lost.get(name)) this.#uninformed.delete(name)
+    this.watches.set(all.filter(({ name }) => !this.#uninformed.has(name)))
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.watches?.close()
+  }
+
+  /** The suspects that would be dead without the watch. */
+  #keptByWatch(): readonly string[] {
+    const members = this.#options.gossip().members()
+    return members.flatMap(({ name, state, detour }) => (state === 'suspect' && detour?.way === 'watch' ? name : []))
+  }
+
+  /** Packets pass again between us and a member that is dead here. We are dead there, too, so both must hear of it. */
+  async #reunite(name: string): Promise<void> {
+    const place = this.lost.get(name)
+    if (!place || this.#isClosed || !this.isUp(name)) return
+    if ((await this.#options.gossip().join([place])) > 0) return
+    this.#options.clock.after(REUNITE_MS, () => supervise('hearing a lost speaker', this.#reunite(name)))
+  }
+
+  #declareDead(name: string): void {
+    this.#options.onLost(name)
+    this.#options.gossip().declareDead(name)
+  }
+}
