@@ -20,14 +20,15 @@ import { NODES, RoutersScene } from './routers-scene.ts'
 
 const ENDS = ['node-1', 'node-2'] as const
 const IPS = Array.from({ length: 6 }, (_, at) => `10.0.0.${100 + at}`)
-const WALL = `table ip wall {
-  chain in { type filter hook input priority 0; ip saddr 10.0.0.12 meta l4proto { tcp, udp } th dport 7946 drop; }
-  chain out { type filter hook output priority 0; ip daddr 10.0.0.12 meta l4proto { tcp, udp } th dport 7946 drop; }
-}`
 const PATIENCE_MS = 40_000
 
 const scene = await RoutersScene.open()
 const { world } = scene
+const OTHER = scene.host('node-2').plan.address
+const WALL = `table ip wall {
+  chain in { type filter hook input priority 0; ip saddr ${OTHER} meta l4proto { tcp, udp } th dport 7946 drop; }
+  chain out { type filter hook output priority 0; ip daddr ${OTHER} meta l4proto { tcp, udp } th dport 7946 drop; }
+}`
 let prober: Prober
 
 before(async () => {

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parseAllDocuments } from 'yaml'
+import { TORN_CODES } from '../../src/programs/daemon/node-codes.ts'
 import { files, read } from './tree.ts'
 
 type Rule = Readonly<{
@@ -50,6 +51,6 @@ test('the table of events has the reasons that the sources say', () => {
   })
   assert.deepEqual(
     listed.toSorted((a, b) => a.localeCompare(b)),
-    [...new Set(said)].toSorted((a, b) => a.localeCompare(b)),
+    [...new Set([...said, ...TORN_CODES])].toSorted((a, b) => a.localeCompare(b)),
   )
 })
