@@ -47,8 +47,6 @@ export type BfdEvent =
   | Readonly<{ type: 'detectExpired' }>
   /** None of our echoes came back within the detection time. `useless`: none has come back since the session is Up. */
   | Readonly<{ type: 'echoExpired'; useless: boolean }>
-  /** §6.5: asks the peer for an answer, although no timer changes. */
-  | Readonly<{ type: 'poll' }>
   | Readonly<{ type: 'admin'; enabled: boolean }>
   | Readonly<{ type: 'configure'; timers: BfdTimers; role?: Role }>
 
@@ -103,8 +101,6 @@ function advance(session: BfdVariables, event: BfdEvent): BfdVariables {
     case 'echoExpired':
       if (session.state !== 'Up') return session
       return event.useless ? { ...session, echoUseless: true } : move(session, 'Down', 'echoFailed')
-    case 'poll':
-      return session.state === 'Up' ? { ...session, polling: true } : session
     case 'admin':
       if (!event.enabled) return move(session, 'AdminDown', 'adminDown')
       return session.state === 'AdminDown' ? move(session, 'Down', 'none') : session

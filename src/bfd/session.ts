@@ -20,6 +20,7 @@ type SessionOptions = Readonly<{
 const NOTHING = new Uint8Array(0)
 const MOST_ID = 0xffff_ffff
 const FAREWELLS = 3
+const POLLS = 3
 
 /** A discriminator for a new session: random, not 0, and no other session's (RFC 5880 §6.8.1). `random` is in [0, 1). */
 export function newDiscriminator(random: number, taken: ReadonlySet<number | undefined>): number {
@@ -36,6 +37,7 @@ export class LiveSession {
   /** The peer's last packet. */
   #heard: Uint8Array = NOTHING
   #echo: BfdEcho | null = null
+  #awaitsFinal = false
 
   /** Starts to send at once. Throws Fault `noAddress` if the peer's IP family differs from the socket's. */
   constructor(options: SessionOptions) {
@@ -57,7 +59,21 @@ export class LiveSession {
   /** Takes a packet of this session, decoded and as bytes. */
   hear(packet: ControlPacket, bytes: Uint8Array): void {
     this.#heard = bytes
+    if (packet.final) this.#awaitsFinal = false
     this.feed({ type: 'packet', packet })
+  }
+
+  /**
+   * Asks the peer for an answer (§6.5), three times, as packets get lost. Returns whether it has answered the call before.
+   * The packets go beside the regular ones: a change of those would restart the detection time, and delay a fail-over.
+   */
+  poll(): boolean {
+    if (this.#session.state !== 'Up') return false
+    const hasAnswered = !this.#awaitsFinal
+    this.#awaitsFinal = true
+    const packet = encode({ ...packetOf(this.#session), poll: true })
+    for (let sent = 0; sent < POLLS; sent++) this.#options.reflex.send(this.#id, packet)
+    return hasAnswered
   }
 
   /**

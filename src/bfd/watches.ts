@@ -103,10 +103,7 @@ export class Watches {
    * Its regular packets may have been delayed on their way. An answer shows that its program ran after the question.
    */
   poll(name: string): boolean {
-    const live = this.#peers.get(name)?.live
-    const hasAnswered = live?.session.state === 'Up' && !live.session.polling
-    live?.feed({ type: 'poll' })
-    return hasAnswered
+    return this.#peers.get(name)?.live?.poll() ?? false
   }
 
   *states(): Iterable<WatchState> {
