@@ -149,7 +149,7 @@ test('pools in the networks of Pods and of cluster IPs get a Warning, and no adv
   typed(`kubectl patch node node-1 -p '{"spec":{"podCIDR":"10.244.1.0/24","podCIDRs":["10.244.1.0/24"]}}'`)
   await apply(scene.server.client, [metallb('L2Advertisement', 'lan', { ipAddressPools: ['lan'] })])
   const cidr = typed('kubectl get servicecidr kubernetes -o jsonpath={.spec.cidrs[0]}')
-  assert.match(typed(TRY, pool('ips', cidr)), /Warning: .* the Service network/)
+  await prints(TRY, /Warning: .* the Service network/, pool('ips', cidr))
   const pods = pool('pods', '10.244.1.128/28')
   await prints(TRY, /Warning: .* Pod network 10\.244\.1\.0/, pods)
   await apply(scene.server.client, [pods])
