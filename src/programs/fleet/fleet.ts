@@ -173,6 +173,7 @@ export class Fleet {
     const { results, own, leads } = this.#options
     const { entry, problems } = this.#read(key, object)
     if (!entry) {
+      this.#options.strict.forget(key)
       this.#publish(key, null)
       if (own.globalServices.has(key)) results.refuse(key, object, problems)
       return this.#probe(key, new Map())
