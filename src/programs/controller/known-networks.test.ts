@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../test/sim/clock.ts'
-import { KnownNetworks, LINGER_MS } from './known-networks.ts'
+import { KnownNetworks, LINGER_MS, MOST_TELLERS } from './known-networks.ts'
 
 function rig() {
   const clock = new SimClock()
   const known = new KnownNetworks({ namespace: 'ours', clock, onChange: () => {} })
-  const tell = (type: 'applied' | 'deleted', status: object) => {
-    const metadata = { name: 'speaker-a', namespace: 'ours', labels: {}, annotations: {} }
+  const tell = (type: 'applied' | 'deleted', status: object, name = 'speaker-a') => {
+    const metadata = { name, namespace: 'ours', labels: {}, annotations: {} }
     known.take({ type, object: { apiVersion: 'metallb.io/v1beta1', kind: 'ConfigurationState', metadata, status } })
   }
   return { clock, tell, taken: () => [...known.taken(undefined).keys()] }
@@ -23,6 +23,15 @@ test('a network outlasts its speaker for a while, and a stranger does not', asyn
   assert.deepEqual(taken(), ['192.0.2.1', '192.0.2.0', '192.0.2.255'])
   await clock.advance(LINGER_MS)
   assert.deepEqual(taken(), [])
+})
+
+test('a speaker in wrong hands cannot fill the memory with objects of ever new names', () => {
+  const { tell, taken } = rig()
+  for (let at = 0; at < 2 * MOST_TELLERS; at++) {
+    tell('applied', { networks: [{ prefix: `10.${at >> 8}.${at & 255}.0/24` }] }, `speaker-${at}`)
+    if (at % 2 === 0) tell('deleted', {}, `speaker-${at}`)
+  }
+  assert.equal(taken().length, 2 * MOST_TELLERS)
 })
 
 test('of a speaker in wrong hands, only a few addresses count, and no text', () => {

@@ -9,6 +9,8 @@ import { type KnownNetwork, networksIn, type Surrounding, strangersIn } from '..
 
 /** While one speaker hands over to another, or its Pod is replaced, nobody tells of a network. Its gateway is still there. */
 export const LINGER_MS = 120_000
+/** One speaker tells of each network. A stolen speaker can make objects with any names, and further ones are ignored. */
+export const MOST_TELLERS = 256
 
 type Options = Readonly<{ namespace: string; clock: Clock; onChange(): void }>
 
@@ -31,6 +33,8 @@ export class KnownNetworks {
   take({ type, object: { kind, metadata, status } }: ObjectEvent): void {
     const { name, namespace } = metadata
     if (kind !== 'ConfigurationState' || namespace !== this.#options.namespace) return
+    const isKnown = this.#told.has(name) || this.#lingering.has(name)
+    if (!isKnown && this.#told.size + this.#lingering.size >= MOST_TELLERS) return
     const before = this.#told.get(name) ?? NOTHING
     const now = type === 'applied' ? { networks: networksIn(status), strangers: strangersIn(status) } : NOTHING
     if (isDeepStrictEqual(before, now)) return

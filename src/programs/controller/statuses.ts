@@ -18,6 +18,8 @@ export class Statuses {
   /** Takes an event; returns true if it concerns such an object. */
   take({ type, object: { kind, metadata, status } }: ObjectEvent): boolean {
     if (!KINDS.has(kind) || metadata.namespace !== this.#namespace) return false
+    // Those of the speakers are not ours to write, and a stolen speaker can make many.
+    if (kind === 'ConfigurationState' && metadata.name !== 'controller') return false
     const key = keyOf(kind, this.#namespace, metadata.name)
     // An object without a status says nothing about a pending write.
     if (type === 'applied' && !isRecord(status)) return true

@@ -72,6 +72,9 @@ test('the ring: members that live, and speakers that are missing', () => {
   registerRingMetrics(metrics, 'iris1', { members: () => members, absent: () => ['192.0.2.3'] })
   assert.match(metrics.render(), /^metallb_speaker_ring_members\{node="iris1"\} 2$/m)
   assert.match(metrics.render(), /^metallb_speaker_ring_missing\{node="iris1"\} 1$/m)
+  Object.assign(members[1] ?? {}, { detour: { way: 'watch' } })
+  assert.match(metrics.render(), /^metallb_speaker_ring_members\{node="iris1"\} 1$/m)
+  assert.match(metrics.render(), /^metallb_speaker_ring_missing\{node="iris1"\} 2$/m)
 })
 
 const NO_PEERS: PeerReadings = {

@@ -26,12 +26,15 @@ export function registerSpeakerMetrics(metrics: Metrics, view: SpeakerView): voi
 
 /** Registers who is in the member list and who should be, from which an alert sees that a speaker is cut off. */
 export function registerRingMetrics(metrics: Metrics, node: string, ring: Pick<Ring, 'members' | 'absent'>): void {
+  // A member that only answers the watch keeps its addresses, but no news passes.
+  const live = () => ring.members().filter(isLive)
+  const torn = () => live().filter(({ detour }) => detour?.way === 'watch').length
   metrics
     .gauge('metallb_speaker_ring_members', 'Speakers that live in the member list here, this one included.', ['node'])
-    .readFrom(() => [[{ node }, ring.members().filter(isLive).length]])
+    .readFrom(() => [[{ node }, live().length - torn()]])
   metrics
     .gauge('metallb_speaker_ring_missing', 'Speakers that should be in the member list here and are not.', ['node'])
-    .readFrom(() => [[{ node }, ring.absent().length]])
+    .readFrom(() => [[{ node }, ring.absent().length + torn()]])
 }
 
 /** Registers what this speaker hears when it asks the links for announced addresses. */

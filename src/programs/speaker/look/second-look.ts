@@ -167,7 +167,11 @@ export class SecondLook {
     const isNews = (one: LookVerdict) => isFlaw(one) && !isDeepStrictEqual(one, address.verdict)
     const looksWrong = (one: LookVerdict) => isNews(one) && !(isDeaf && isDark(one))
     const verdict = judge(await stations.confirmed(ip, link, (heard) => looksWrong(judge(heard))))
-    return isDark(verdict) && (isDeaf || !(await stations.hears(owner, link, family))) ? 'inside' : verdict
+    // MetalLB's speakers tell no MAC addresses. If their Node is not heard on this link, its answer looks like a stranger's.
+    const mayBeOwner = isFlaw(verdict) && verdict.code === 'addressConflict' && ring.standingOf(owner) === 'metallb'
+    return (isDark(verdict) || mayBeOwner) && (isDeaf || !(await stations.hears(owner, link, family)))
+      ? 'inside'
+      : verdict
   }
 
   #note(address: AskedAddress, verdict: LookVerdict): void {

@@ -152,6 +152,9 @@ export class Stations {
       const address = isNowhere ? addresses[0] : addresses.find(isNear)
       if (address && (name === node || !known.get(name)?.length)) await this.#askFor(name, address, link)
     }
+    // Otherwise the first answer of each Node that was found would start the search again.
+    const nowMs = this.#options.clock.monotonicMs()
+    for (const one of this.#stations.values()) if (one.link === link.name && one.nodes.size > 0) one.soughtMs = nowMs
   }
 
   async #askFor(node: string, address: Ip, link: Link): Promise<readonly string[]> {
