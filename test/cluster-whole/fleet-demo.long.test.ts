@@ -35,6 +35,7 @@ test('the demo of several clusters passes, and the commands that it prints with 
   assert.deepEqual(
     outcomesOf(FLEET_STORY, demo.output),
     FLEET_STORY.map(({ name }) => [name, 'ok']),
+    demo.output,
   )
   assert.ok(performance.now() - startMs < 120_000 * TOLERANCE)
   const [status = '', preview = ''] = demo.output.match(/lab\/enter .* metallb .*/g) ?? []
