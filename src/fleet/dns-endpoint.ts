@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * What ExternalDNS writes for a GlobalService. It lets one record have one writer, so one cluster writes: the first member
- * whose fleet controller runs. docs/decisions/0023-names-and-balancers.md says what happens when it changes.
+ * whose fleet controller runs. docs/dev/decisions/0023-names-and-balancers.md says what happens when it changes.
  */
 import { formatIp } from '../lib/ip.ts'
 import { RECORD_TYPES } from './name-servers.ts'

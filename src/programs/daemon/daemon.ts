@@ -127,7 +127,7 @@ function saveMemory(): void {
 
 /**
  * Releases the memory that only the start needed, V8's optimising compilers included, and then every ten minutes what
- * was needed since. This saves half of a daemon's memory (docs/decisions/0011-memory.md).
+ * was needed since. This saves half of a daemon's memory (docs/dev/decisions/0011-memory.md).
  */
 export function stayLean(after: Clock, afterMs: number): void {
   after.after(afterMs, () => {
