@@ -2,44 +2,54 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../../test/sim/clock.ts'
-import type { Finding } from '../../daemon/finding.ts'
 import { NodeCheck } from './node-check.ts'
-
-const finding = (code: string): Finding => ({ code, severity: 'warning', message: '', fix: '' })
 
 /** `found`: codes of the findings, from now on. */
 function rig() {
   const clock = new SimClock()
-  const state = { found: [] as string[], looks: 0, told: '' }
+  const state = { found: [] as string[], message: '', looks: 0, told: '' }
   const check = new NodeCheck({
     clock,
     look: () => {
       state.looks++
-      return state.found.map(finding)
+      return state.found.map((code) => ({ code, severity: 'warning', message: state.message, fix: '' }))
     },
     tell: (findings) => (state.told = findings.map(({ code }) => code).join()),
   })
   return { clock, state, check }
 }
 
-test('a healthy node is looked at once, when the changes are over', async () => {
+test('a healthy node is looked at once after a change, and then costs nothing', async () => {
   const { clock, state, check } = rig()
-  for (let at = 0; at < 5; at++) {
-    check.changed()
-    await clock.advance(9000)
-    assert.equal(state.looks, 0)
-  }
+  for (let at = 0; at < 5; at++) check.changed()
   await clock.advance(3_600_000)
   assert.deepEqual([state.looks, clock.waiting], [1, 0])
 })
 
-test('where there is always a change, it is looked at every five minutes', async () => {
-  const { clock, state, check } = rig()
-  for (let at = 0; at < 610; at++) {
-    check.changed()
-    await clock.advance(1000)
+test('a finding is told after ten seconds, also where there is always a change', async () => {
+  for (const changes of [1, 10]) {
+    const { clock, state, check } = rig()
+    state.found = ['interfaceMissing']
+    for (let second = 0; second < 10; second++) {
+      assert.equal(state.told, '')
+      if (second < changes) check.changed()
+      await clock.advance(1000)
+    }
+    assert.equal(state.told, 'interfaceMissing')
   }
-  assert.equal(state.looks, 2)
+})
+
+test('speakers that restart one after the other are no finding, and a further one hides none', async () => {
+  const { clock, state, check } = rig()
+  const miss = async (nodes: string, forMs: number) => {
+    Object.assign(state, { found: ['speakerUnreached'], message: nodes })
+    check.changed()
+    await clock.advance(forMs)
+    return state.told
+  }
+  for (const node of ['a', 'b', 'c', 'd']) assert.equal(await miss(node, 6000), '')
+  assert.equal(await miss('d', 6000), 'speakerUnreached')
+  assert.equal(await miss('d and e', 3000), 'speakerUnreached')
 })
 
 test('a finding whose end no event tells is looked for again, until it is gone', async () => {
@@ -49,6 +59,6 @@ test('a finding whose end no event tells is looked for again, until it is gone',
   await clock.advance(60_000)
   assert.equal(state.told, 'reversePathFilter')
   state.found = ['mtuDiffers']
-  await clock.advance(10_000)
+  await clock.advance(20_000)
   assert.deepEqual([state.told, clock.waiting], ['mtuDiffers', 0])
 })
