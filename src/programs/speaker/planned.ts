@@ -18,7 +18,7 @@ export type Planned = Readonly<{
 export interface SpeakerObserver {
   /** Called each time that a Service was planned, even if its plan is unchanged. */
   planned(planned: Planned): void
-  /** Gets the current problems of the configuration, without those of BGP on other nodes. */
+  /** Called when the configuration is different, with its problems but those of BGP on other nodes. */
   problems(problems: readonly Problem[]): void
   /** This node is drained, and has handed over what others can announce. '': it is not drained any more. */
   drained(message: string): void

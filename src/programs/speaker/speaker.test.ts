@@ -244,3 +244,20 @@ test('a node name that is not among the Nodes is said in a sentence', async () =
   assert.equal(lines.filter((line) => line.includes('there is no Node')).length, 1)
   await speaker.stop()
 })
+
+test('observers hear of the configuration only when it is different', async () => {
+  const api = new MemoryObjects()
+  api.apply(...WORLD)
+  const { speaker } = await begin('iris1', api, api.open())
+  let calls = 0
+  speaker.observe({ problems: () => calls++ })
+  const callsAfter = async (...objects: readonly KubeObject[]) => {
+    api.apply(...objects)
+    await new Promise(setImmediate)
+    await speaker.settled()
+    return calls
+  }
+  assert.equal(await callsAfter(service('10.20.30.1'), slice('iris2'), node('iris2')), 0)
+  assert.equal(await callsAfter(node('iris2', { rack: 'b' })), 1)
+  await speaker.stop()
+})

@@ -252,14 +252,17 @@ export class Speaker {
       if (!this.#configuration.apply(event)) for (const key of this.#catalog.apply(event)) this.#dirty.add(key)
       yield
     }
-    if (this.#configuration.stale) this.#reconfigure()
+    const isReloaded = this.#configuration.stale
+    if (isReloaded) this.#reconfigure()
     if (this.#membersStale || this.#worldStale) this.#refreshWorld()
     const isDecided = this.#options.ignoreExcludeLabel !== null
     const counts = ({ code }: Problem) => !(isDecided && EXCLUDE_LABEL_CODES.has(code))
     const problems = this.#configuration.problems.filter(counts)
     this.#problemLog.report([...this.#sourceProblems, ...problems, ...this.#catalog.problems()])
-    const own = this.#configuration.problemsOf(this.#options.node).filter(counts)
-    for (const observer of this.#observers) observer.problems?.(own)
+    if (isReloaded) {
+      const own = this.#configuration.problemsOf(this.#options.node).filter(counts)
+      for (const observer of this.#observers) observer.problems?.(own)
+    }
     if (!this.#world) return
     for (const key of this.#dirty) {
       this.#dirty.delete(key)

@@ -8,7 +8,7 @@ import { SimClock } from '../../../../test/sim/clock.ts'
 import { draftModel } from '../../../model/load.ts'
 import { MOST_STRANGERS, type Stranger } from '../../../model/network.ts'
 import type { Known } from '../catalog.ts'
-import { Advance } from './advance.ts'
+import { Advance, kept } from './advance.ts'
 
 const LAN = { prefix: '192.0.2.0/24', gateways: ['192.0.2.1'] }
 const MAC = '02:00:00:00:00:99'
@@ -70,4 +70,15 @@ test('a host that answers for everything gets a bounded list, and none when it i
 test('nothing is asked for a pool of BGP alone, or by a speaker that is not the first of the network', async () => {
   assert.deepEqual(await rig({ ad: bgp('all') }).askedWithin(600_000), [])
   assert.deepEqual(await rig({ networks: [] }).askedWithin(600_000), [])
+})
+
+test('the routes of the node are read twice a minute, however often links change', async () => {
+  const clock = new SimClock()
+  let reads = 0
+  const settings = kept(() => ++reads, clock)
+  for (let second = 0; second < 60; second++) {
+    settings()
+    await clock.advance(1000)
+  }
+  assert.equal(reads, 2)
 })

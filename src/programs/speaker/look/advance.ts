@@ -42,6 +42,19 @@ const FRESH_MS = 270_000
 /** `mac`: of the stranger; null: none has answered. */
 type Heard = Readonly<{ mac: string | null; atMs: number }>
 
+/**
+ * Keeps the result of `read` for half a tick. The links of Pods come and go all the time, and with a route for each node
+ * the kernel's tables are long.
+ */
+export function kept<T>(read: () => T, clock: Pick<Clock, 'monotonicMs'>): () => T {
+  let last: Readonly<{ value: T; atMs: number }> | undefined
+  return () => {
+    const atMs = clock.monotonicMs()
+    if (!last || atMs - last.atMs >= TICK_MS / 2) last = { value: read(), atMs }
+    return last.value
+  }
+}
+
 export class Advance {
   readonly #options: AdvanceOptions
   readonly #slices = new Slices()

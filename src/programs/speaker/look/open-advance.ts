@@ -5,16 +5,17 @@ import type { Model } from '../../../model/model.ts'
 import { nodeSettings } from '../../../os/kernel-readings.ts'
 import type { Reported } from '../cluster.ts'
 import { networksToTell } from '../node/own-networks.ts'
-import { Advance, type AdvanceOptions } from './advance.ts'
+import { Advance, type AdvanceOptions, kept } from './advance.ts'
 
 /** Connects `Advance` with this machine and the parts of the speaker. It does nothing before its start. */
 export function openAdvance(parts: Reported, tell: AdvanceOptions['tell']): Advance {
   const { speaker, membership, links, excludeInterfaces, stations } = parts
   const { services, view } = speaker
   const { node, configuration } = view
+  const settings = kept(nodeSettings, clock)
   const networks = ({ nodes }: Model) => {
     const plugged = [...localLinks(links.list(), excludeInterfaces).values()].filter(isPlugged)
-    return networksToTell({ node, nodes, links: plugged, ring: membership?.view() ?? null }, nodeSettings)
+    return networksToTell({ node, nodes, links: plugged, ring: membership?.view() ?? null }, settings)
   }
   const advance = new Advance({ model: () => configuration.model, services, networks, stations, tell, clock })
   speaker.observe({ planned: ({ key }) => advance.planned(key), problems: () => advance.configured() })

@@ -15,17 +15,21 @@ export function lookAtNode({ speaker, membership, routing, links, excludeInterfa
   const { node, configuration } = speaker.view
   const local = [...localLinks(links.list(), excludeInterfaces).values()]
   const peers = perBgpPeer(routing.readings.peers())
+  const silentPeers = peers.filter((peer) => !isEstablished(peer)).map(({ name }) => name)
+  const cards = local.filter(({ addresses }) => addresses.length > 0)
+  const strictLinks = new Set(cards.map(({ name }) => name).filter(isStrict))
   return nodeFindings({
     node,
     model: configuration.model,
     links: local,
     ring: membership && ringOf(node, membership),
+    // The tables of routes and connections can be long, so they are read only where they matter.
     kernel: {
-      strictLinks: new Set(local.map(({ name }) => name).filter(isStrict)),
-      defaultLink: defaultLink(),
-      hasBgpPort: peers.length > 0 && isListenedOn(BGP_PORT),
+      strictLinks,
+      defaultLink: strictLinks.size > 0 && cards.length > 1 ? defaultLink() : null,
+      hasBgpPort: silentPeers.length > 0 && isListenedOn(BGP_PORT),
     },
-    silentPeers: peers.filter((peer) => !isEstablished(peer)).map(({ name }) => name),
+    silentPeers,
     listens: routing.listens,
   })
 }

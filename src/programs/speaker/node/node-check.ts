@@ -3,51 +3,70 @@ import type { Clock, Timer } from '../../../lib/clock.ts'
 import type { Finding } from '../../daemon/finding.ts'
 import type { NodeCode } from '../../daemon/node-codes.ts'
 
-/** While speakers start or stop, they miss each other for a while, and that is no finding. */
-const CALM_MS = 10_000
-/** Where there is always a change, a look is due after this time. */
-const LONGEST_MS = 300_000
+/** Changes within this time share a look. */
+const GATHER_MS = 2500
+/** A finding has to last this long: while speakers start or stop, they miss each other for a while. */
+const LASTS_MS = 7500
+/** With another message, these findings are about other speakers, and their time begins again. */
+const ABOUT_OTHERS: ReadonlySet<string> = new Set<NodeCode>(['speakerUnreached', 'speakerUnwatched'])
 /** No event tells when these end, so the node is looked at again while one of them lasts. */
 const SILENT_ENDS: ReadonlySet<string> = new Set<NodeCode>(['reversePathFilter', 'bgpPortTaken', 'speakerUnwatched'])
 
 export type NodeCheckOptions = Readonly<{
   clock: Clock
   look(): readonly Finding[]
-  /** Gets all findings after each look. */
+  /** Gets all findings that have lasted, after each look. */
   tell(findings: readonly Finding[]): void
 }>
 
-/** Looks for what is wrong with the node, when the last change is a while ago. A healthy node costs nothing meanwhile. */
+/** Looks for what is wrong with the node after each change, and tells what lasts. A healthy node costs nothing meanwhile. */
 export class NodeCheck {
   readonly #options: NodeCheckOptions
   #timer: Timer | null = null
-  /** Time of the first change since the last look. */
-  #sinceMs: number | null = null
+  #dueMs = Number.POSITIVE_INFINITY
+  /** When each finding of the last look was first seen. */
+  #sinceMs: ReadonlyMap<string, number> = new Map()
+  #told: readonly Finding[] = []
 
   constructor(options: NodeCheckOptions) {
     this.#options = options
   }
 
-  /** Something has changed that a finding depends on. */
+  /** Something has changed that a finding depends on. No change puts a look off. */
   changed(): void {
-    const nowMs = this.#options.clock.monotonicMs()
-    this.#sinceMs ??= nowMs
-    this.#lookAfter(Math.min(CALM_MS, this.#sinceMs + LONGEST_MS - nowMs))
+    this.#lookAt(this.#options.clock.monotonicMs() + GATHER_MS)
   }
 
   close(): void {
     this.#timer?.cancel()
+    this.#dueMs = Number.NEGATIVE_INFINITY
   }
 
-  #lookAfter(delayMs: number): void {
+  #lookAt(dueMs: number): void {
+    if (dueMs >= this.#dueMs) return
+    const { clock } = this.#options
     this.#timer?.cancel()
-    this.#timer = this.#options.clock.after(delayMs, () => this.#look())
+    this.#dueMs = dueMs
+    this.#timer = clock.after(Math.ceil(dueMs - clock.monotonicMs()), () => this.#look())
   }
 
   #look(): void {
-    this.#sinceMs = null
-    const findings = this.#options.look()
-    this.#options.tell(findings)
-    if (findings.some(({ code }) => SILENT_ENDS.has(code))) this.#lookAfter(CALM_MS)
+    const { clock, look, tell } = this.#options
+    const nowMs = clock.monotonicMs()
+    const findings = look()
+    this.#dueMs = Number.POSITIVE_INFINITY
+    this.#sinceMs = new Map(findings.map(keyOf).map((key) => [key, this.#sinceMs.get(key) ?? nowMs]))
+    this.#told = findings.flatMap((finding) => {
+      const sureMs = (this.#sinceMs.get(keyOf(finding)) ?? nowMs) + LASTS_MS
+      if (sureMs <= nowMs) return finding
+      this.#lookAt(sureMs)
+      return this.#told.filter(({ code }) => code === finding.code)
+    })
+    tell(this.#told)
+    if (findings.some(({ code }) => SILENT_ENDS.has(code))) this.#lookAt(nowMs + LASTS_MS)
   }
+}
+
+function keyOf({ code, message }: Finding): string {
+  return ABOUT_OTHERS.has(code) ? message : code
 }
