@@ -31,7 +31,7 @@ const api: KubeApi = {
   close() {},
 }
 const period = { notBeforeMs: Date.now() - 60_000, notAfterMs: Date.now() + 3_600_000 }
-const cluster = { api, namespace: NAMESPACE, log: createLog('none'), holders: () => [] }
+const cluster = { api, namespace: NAMESPACE, log: createLog('none'), losses: () => [] }
 const server = new AdmissionServer({
   routeOf: (path) => routeOf(path, path === PATH, cluster),
   identity: await makeCertificate({ commonName: 'cert', dnsNames: ['localhost'] }, period),

@@ -10,7 +10,8 @@ import { createLog } from '../../lib/log.ts'
 import type { KubeObject } from '../../lib/object.ts'
 import { Controller } from './controller.ts'
 import { CONDITION, holdingOf } from './holding.ts'
-import { holdersIn } from './services.ts'
+import { runningIn } from './services.ts'
+import { lossesBy } from './webhooks/losses.ts'
 
 const meta = (name: string, namespace: string, annotations: Record<string, string> = {}) => ({
   name,
@@ -257,7 +258,7 @@ test('a pool is split by a tool that prunes later: Services keep their addresses
     controller.counters().map(({ name, availableIPv4 }) => `${name} ${availableIPv4}`),
     ['gateway 1', 'lan 3'],
   )
-  assert.deepEqual(holdersIn(controller.view, 'lan'), ['default/gw'], 'whoever deletes the old pool now is warned')
+  assert.match(warningOfDeleting('lan', controller), /: default\/gw$/, 'whoever deletes the old pool now is warned')
   api.apply(naming('asks', 'lan', { 'metallb.io/loadBalancerIPs': '192.0.2.11' }))
   await controller.settled()
   api.apply(naming('more', 'gateway'))
@@ -440,7 +441,7 @@ for (const [name, broken, others, expected] of UNREADABLE) {
 test('whoever deletes the new pool while the old one is there is only warned of Services that lose their address', async () => {
   const pools = [pool('old', '192.0.2.10-192.0.2.11'), replacing(pool('new', '192.0.2.10-192.0.2.12'), 'old')]
   const { api, ipsOf, controller } = await rig(...pools, service('a'), naming('b', 'new'), service('c'))
-  assert.deepEqual(holdersIn(controller.view, 'new'), ['default/b', 'default/c'])
+  assert.match(warningOfDeleting('new', controller), /: default\/b and default\/c$/)
   api.delete('IPAddressPool', 'metallb-system', 'new')
   await controller.settled()
   assert.deepEqual(['a', 'b'].map(ipsOf), [['192.0.2.10'], []])
@@ -468,4 +469,11 @@ for (const [first, second] of ['ab', 'ba']) {
     assert.deepEqual(controller.view.configuration.problems, [])
     await controller.stop()
   })
+}
+
+function warningOfDeleting(name: string, { view }: Readonly<{ view: Parameters<typeof runningIn>[0] }>): string {
+  const old = view.configuration.objects.find(
+    ({ kind, metadata }) => kind === 'IPAddressPool' && metadata.name === name,
+  )
+  return old ? lossesBy({ old, fresh: null }, runningIn(view)).join() : ''
 }

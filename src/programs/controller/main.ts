@@ -15,7 +15,8 @@ import { controllerDocuments } from './documents.ts'
 import { registerAllocatorMetrics, registerServiceMetrics, registerWebhookMetrics } from './metrics.ts'
 import { NO_CLUSTER } from './questions/cluster-reader.ts'
 import { occupiedIn } from './questions/occupied.ts'
-import { holdersIn } from './services.ts'
+import { runningIn } from './services.ts'
+import { lossesBy, type ObjectChange } from './webhooks/losses.ts'
 import type { Webhooks, WebhooksOptions } from './webhooks/webhooks.ts'
 
 /** Time for callers to learn that this replica is stopping. */
@@ -65,7 +66,10 @@ async function openController(
   const examine = doctor && (() => doctor(view, webhooks?.expiresAtMs() ?? null))
   const documents = controllerDocuments({ view, history, leader, cluster, doctor: examine, clock })
   Object.assign(shown, { documents, api })
-  const known = { holders: (pool: string) => holdersIn(view, pool), occupied: () => occupiedIn(view, cluster) }
+  const known = {
+    losses: (change: ObjectChange) => lossesBy(change, runningIn(view)),
+    occupied: () => occupiedIn(view, cluster),
+  }
   webhooks = await openWebhooks(flags, environment, { ...daemon, ...known })
   if (webhooks) registerWebhookMetrics(metrics, webhooks)
   return { controller, webhooks }
@@ -102,7 +106,7 @@ function expectStart(flags: ControllerFlags, { isInCluster, readiness }: DaemonB
 async function openWebhooks(
   flags: ControllerFlags,
   { api, namespace }: ControllerEnvironment,
-  { log, readiness, holders, occupied }: DaemonBase & Required<Pick<WebhooksOptions, 'holders' | 'occupied'>>,
+  { log, readiness, losses, occupied }: DaemonBase & Required<Pick<WebhooksOptions, 'losses' | 'occupied'>>,
 ): Promise<Webhooks | null> {
   if (!api || flags['webhook-mode'] === 'disabled') return null
   const { startWebhooks, WEBHOOK_PORT } = await import('./webhooks/webhooks.ts')
@@ -118,7 +122,7 @@ async function openWebhooks(
     tls: tlsSettingsOf(flags),
     port: WEBHOOK_PORT,
     readiness,
-    holders,
+    losses,
     occupied,
   })
 }

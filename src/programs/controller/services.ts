@@ -11,11 +11,10 @@ import { parseIp } from '../../lib/ip.ts'
 import type { KubeObject, ObjectEvent } from '../../lib/object.ts'
 import type { Problem } from '../../lib/problem.ts'
 import { fieldAt } from '../../lib/unchecked.ts'
-import { annotation } from '../../model/annotations.ts'
-import { draftModel } from '../../model/load.ts'
 import { handles, parseService, type Service } from '../../model/service.ts'
 import type { Configuration } from '../daemon/configuration.ts'
 import { type Condition, type Holding, holdingOf } from './holding.ts'
+import type { RunningCluster } from './webhooks/losses.ts'
 
 /** An entry that is not `readable` is a stand-in (`standInFor`), and nothing is written for it. */
 export type ServiceEntry = Applicant & {
@@ -162,19 +161,9 @@ type Known = Readonly<{
   configuration: Pick<Configuration, 'objects' | 'namespace'>
 }>
 
-/**
- * The Services (`namespace/name`) that lose their addresses with this pool, sorted: those that name it, and those whose
- * addresses no other pool has. A pool that this one replaces gets its addresses back.
- */
-export function holdersIn({ services, configuration: { objects, namespace } }: Known, pool: string): string[] {
-  const others = objects.filter(({ kind, metadata }) => kind === 'IPAddressPool' && metadata.name !== pool)
-  const { poolIndex } = draftModel(others, { namespace }).model
-  const holders = [...services.values()].filter(({ held, service }) => {
-    if (held.ips.length === 0) return false
-    if (annotation(service, 'address-pool') === pool) return true
-    return held.pool === pool && !poolIndex.findAll(held.ips.flatMap((ip) => parseIp(ip) ?? []))
-  })
-  return holders.map(({ service }) => service.key).toSorted()
+/** The configuration, and our Services with their addresses. */
+export function runningIn({ services, configuration: { objects, namespace } }: Known): RunningCluster {
+  return { objects, namespace, services: Array.from(services.values(), ({ service }) => service) }
 }
 
 /** Whether the object only repeats what was known or pending: the echo of our own write. */

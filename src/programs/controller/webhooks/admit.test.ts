@@ -52,7 +52,7 @@ type Call = Readonly<{
 async function call({ objects, operation, object, asked = [], isStranger }: Call) {
   const lines: string[] = []
   const log = createLog('all', (line) => lines.push(line))
-  const context = { api: clusterOf(objects, asked), namespace: NAMESPACE, log, holders: () => ['default/web'] }
+  const context = { api: clusterOf(objects, asked), namespace: NAMESPACE, log, losses: () => [] }
   const route = routeOf('/x', !isStranger, context)
   assert.ok(route.review === 'admission')
   const { metadata, kind } = object
@@ -437,7 +437,7 @@ test('while the API server cannot be read nothing is decided', async () => {
   const fault = new KubeFault({ code: 'unavailable', status: 0, retryAfterMs: null }, 'nobody answers')
   const api = { ...clusterOf([]), request: () => Promise.reject(fault) }
   const log = createLog('none')
-  const route = routeOf('/x', true, { api, namespace: NAMESPACE, log, holders: () => [] })
+  const route = routeOf('/x', true, { api, namespace: NAMESPACE, log, losses: () => [] })
   assert.ok(route.review === 'admission')
   const request = { uid: 'u', operation: 'CREATE', object: pool('a', [A]), oldObject: null } as const
   const asked = route.decide(request, async (work) => work())
@@ -445,7 +445,7 @@ test('while the API server cannot be read nothing is decided', async () => {
 })
 
 test('peers are converted both ways, and nothing else is', async () => {
-  const context = { api: clusterOf([]), namespace: NAMESPACE, log: createLog('none'), holders: () => [] }
+  const context = { api: clusterOf([]), namespace: NAMESPACE, log: createLog('none'), losses: () => [] }
   const route = routeOf('/convert', false, context)
   assert.ok(route.review === 'conversion')
   const convert = (desiredApiVersion: string, objects: readonly KubeObject[]) =>

@@ -175,12 +175,13 @@ export function askFor(api: KubeApi): Asking {
 }
 
 /**
- * Lists all objects of a resource as they are stored now. A watch would be cheaper but slightly behind: if two objects
+ * Lists all objects of a resource as they are stored now; `namespace` '': in all. A
+ * watch would be cheaper but slightly behind: if two objects
  * are applied one after the other, the second has to be compared with the first. Throws KubeFault.
  */
 export async function listLive({ api, untilMs }: Asking, resource: Resource, namespace: string): Promise<KubeObject[]> {
   const trimmer = new Trimmer(resource)
-  const path = pathOf(resource, resource.namespaced ? { namespace } : {})
+  const path = pathOf(resource, namespace === '' ? {} : { namespace })
   // Helm's releases are Secrets of 100 kB.
   const selector = resource === SECRETS ? { fieldSelector: 'type!=helm.sh/release.v1' } : {}
   const request = (): KubeRequest => {

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+import { isDeepStrictEqual } from 'node:util'
 import type { WebhookRoute } from '../../../kube/admission.ts'
 import type {
   AdmissionRequest,
@@ -15,19 +16,16 @@ import type { Compute } from '../../../lib/turns.ts'
 import { validateStructure } from '../../../manifests/schema.ts'
 import { unknownAnnotations } from '../../../model/annotations.ts'
 import { convertPeer, PEER_V1BETA1, PEER_V1BETA2 } from '../../../model/convert-peer.ts'
-import { list } from '../../../model/wording.ts'
 import { type Occupied, overlapWarnings } from '../../warnings/overlaps.ts'
 import { admit, describe } from './admit.ts'
+import type { ObjectChange } from './losses.ts'
 import { RULES, type Rule } from './rules.ts'
-
-/** Returns the Services (`namespace/name`) that hold addresses of this pool. */
-export type Holders = (pool: string) => readonly string[]
 
 type Context = Readonly<{
   api: KubeApi
   namespace: string
   log: Log
-  holders: Holders
+  losses(change: ObjectChange): readonly string[]
   occupied?: () => Promise<Occupied>
 }>
 
@@ -47,7 +45,8 @@ export function routeOf(path: string, isSecret: boolean, context: Context): Webh
     const { refusal, warnings } = await admit(rule, request, { api: isSecret ? api : null, namespace, compute })
     if (!isSecret) return { refusal, warnings }
     const overlaps = refusal ? [] : await warningsOfOverlap(request, context, compute)
-    const verdict = { refusal, warnings: [...warnings, ...overlaps, ...warningsOfDeletion(request, context)] }
+    const losses = refusal ? [] : await compute(() => warningsOfLoss(request, context))
+    const verdict = { refusal, warnings: [...warnings, ...overlaps, ...losses] }
     report(log, { rule, request, verdict })
     return verdict
   }
@@ -74,14 +73,10 @@ async function warningsOfOverlap(
   })
 }
 
-/** Nothing keeps a pool from being deleted, but its author hears what that does. */
-function warningsOfDeletion({ operation, oldObject }: AdmissionRequest, { namespace, holders }: Context): string[] {
-  const { kind, metadata } = oldObject ?? {}
-  if (operation !== 'DELETE' || kind !== IP_ADDRESS_POOLS.kind || metadata?.namespace !== namespace) return []
-  const services = holders(metadata.name)
-  const count =
-    services.length === 1 ? '1 Service loses its address' : `${services.length} Services lose their addresses`
-  return services.length === 0 ? [] : [`${count} with IPAddressPool ${metadata.name}: ${list(services)}`]
+function warningsOfLoss({ object, oldObject }: AdmissionRequest, context: Context): readonly string[] {
+  const [old, fresh] = [oldObject, object].map((one) => one && validateStructure(one))
+  if (!old?.ok || fresh?.ok === false || isDeepStrictEqual(object?.spec, oldObject?.spec ?? {})) return []
+  return context.losses({ old: old.object, fresh: fresh?.object ?? null })
 }
 
 /** Maximum number of warnings: more of them have the same cause. */

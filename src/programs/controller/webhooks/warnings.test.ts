@@ -2,14 +2,12 @@
 /** Admission warnings: the object is accepted, and its author hears what comes of it. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { bgp, NAMESPACE, peer, pool, profile } from '../../../../test/model/objects.ts'
+import { bgp, NAMESPACE, peer, profile } from '../../../../test/model/objects.ts'
 import { createLog } from '../../../lib/log.ts'
 import type { KubeObject } from '../../../lib/object.ts'
 import { routeOf } from './routes.ts'
 
 const PLURALS: Readonly<Record<string, string>> = { BFDProfile: 'bfdprofiles', Secret: 'secrets' }
-
-const holders = (name: string) => (name === 'a' ? ['default/db', 'default/web'] : [])
 
 /** What the API server hears of a cluster with these objects; `asked` gets the resources that are listed for it. */
 function comparedWith(objects: readonly KubeObject[], asked: string[] = []) {
@@ -22,7 +20,7 @@ function comparedWith(objects: readonly KubeObject[], asked: string[] = []) {
     async *stream() {},
     close() {},
   }
-  const route = routeOf('/secret', true, { api, namespace: NAMESPACE, log: createLog('none'), holders })
+  const route = routeOf('/secret', true, { api, namespace: NAMESPACE, log: createLog('none'), losses: () => [] })
   assert.ok(route.review === 'admission')
   return route
 }
@@ -60,15 +58,3 @@ for (const [name, objects, object, code, last] of MISSING) {
     assert.equal(asked.at(-1), last)
   })
 }
-
-test('whoever deletes a pool hears which Services lose their addresses', async () => {
-  const route = comparedWith([])
-  const remove = async (oldObject: KubeObject) =>
-    await route.decide({ uid: 'u', operation: 'DELETE', object: null, oldObject }, async (work) => work())
-  const used = pool('a', ['192.0.2.0/28'])
-  const elsewhere = { ...used, metadata: { ...used.metadata, namespace: 'default' } }
-  const warning = '2 Services lose their addresses with IPAddressPool a: default/db and default/web'
-  assert.deepEqual(await remove(used), { refusal: null, warnings: [warning] })
-  assert.deepEqual(await remove(pool('b', ['192.0.2.0/28'])), { refusal: null, warnings: [] })
-  assert.deepEqual(await remove(elsewhere), { refusal: null, warnings: [] })
-})

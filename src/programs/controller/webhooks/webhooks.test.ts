@@ -35,7 +35,7 @@ const nobody: KubeApi = {
 function optionsOf(readiness: Readiness, port = 0): WebhooksOptions {
   const common = { api: nobody, log: createLog('none'), clock: systemClock, random: Math.random }
   const place = { namespace: 'metallb-system', host: '127.0.0.1', port, tls: { minVersion: 'TLSv1.2' } } as const
-  return { ...common, ...place, certificate: { directory }, readiness, holders: () => [] }
+  return { ...common, ...place, certificate: { directory }, readiness, losses: () => [] }
 }
 
 async function serialOf(port: number): Promise<string> {

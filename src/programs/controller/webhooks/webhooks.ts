@@ -14,7 +14,8 @@ import type { TlsSettings } from '../../listeners/tls-settings.ts'
 import type { Occupied } from '../../warnings/overlaps.ts'
 import type { Usable } from './certificate-state.ts'
 import { Certificates } from './certificates.ts'
-import { type Holders, routeOf } from './routes.ts'
+import type { ObjectChange } from './losses.ts'
+import { routeOf } from './routes.ts'
 
 /** The Service in the manifests forwards to port 9443. */
 export const WEBHOOK_PORT = 9443
@@ -40,7 +41,8 @@ export type WebhooksOptions = Readonly<{
   host?: string
   /** Gets the condition `webhooks`. */
   readiness: Readiness
-  holders: Holders
+  /** Warns of what running Services lose by a change. */
+  losses: (change: ObjectChange) => readonly string[]
   /** Finds the addresses that no pool should contain. */
   occupied?: () => Promise<Occupied>
 }>

@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+/** What running Services lose by a change of a pool or an advertisement. Nothing forbids it, but its author is warned. */
+import { parseIp } from '../../../lib/ip.ts'
+import { type KubeObject, keyOfObject } from '../../../lib/object.ts'
+import { annotation } from '../../../model/annotations.ts'
+import { draftModel } from '../../../model/load.ts'
+import type { Model } from '../../../model/model.ts'
+import type { Pool } from '../../../model/pool.ts'
+import { matchesAny } from '../../../model/selector.ts'
+import type { Service } from '../../../model/service.ts'
+import { list } from '../../../model/wording.ts'
+
+/** `objects` are those of the configuration. */
+export type RunningCluster = Readonly<{
+  objects: readonly KubeObject[]
+  namespace: string
+  services: Iterable<Service>
+}>
+
+/** `old` is replaced by `fresh`, or deleted if that is null. */
+export type ObjectChange = Readonly<{ old: KubeObject; fresh: KubeObject | null }>
+
+const ADVERTISEMENTS = new Set(['L2Advertisement', 'BGPAdvertisement'])
+
+/** The warning about the Services that lose their address or their last advertisement; none if no Service does. */
+export function lossesBy({ old, fresh }: ObjectChange, { objects, namespace, services }: RunningCluster): string[] {
+  const { kind, metadata } = old
+  const isPool = kind === 'IPAddressPool'
+  if (metadata.namespace !== namespace || !(isPool || ADVERTISEMENTS.has(kind))) return []
+  const others = objects.filter((object) => keyOfObject(object) !== keyOfObject(old))
+  const before = draftModel([...others, old], { namespace }).model
+  const after = draftModel(fresh ? [...others, fresh] : others, { namespace }).model
+  const loses = (service: Service) => {
+    if (!isPool) return isAdvertised(service, before) && !isAdvertised(service, after)
+    const isOrphan = fresh === null && annotation(service, 'address-pool') === metadata.name
+    return poolOf(service, before) !== undefined && (isOrphan || poolOf(service, after) === undefined)
+  }
+  const keys = [...services].flatMap((service) => (loses(service) ? service.key : [])).toSorted()
+  if (keys.length === 0) return []
+  const isOne = keys.length === 1
+  const who = isOne ? '1 Service loses its' : `${keys.length} Services lose their`
+  const what = isPool ? `address${isOne ? '' : 'es'}` : 'last advertisement'
+  const cause = `${fresh ? 'this change of ' : ''}${kind} ${metadata.name}`
+  const cure = isPool ? (fresh ? '; keep the addresses in use in a pool' : '') : '; create another one for the pool'
+  return [`${who} ${what} with ${cause}: ${list(keys)}${cure}`]
+}
+
+function poolOf({ ingress }: Service, { poolIndex }: Model): Pool | undefined {
+  return ingress.length === 0 ? undefined : poolIndex.findAll(ingress.flatMap(({ ip }) => parseIp(ip) ?? []))
+}
+
+function isAdvertised(service: Service, model: Model): boolean {
+  const pool = poolOf(service, model)?.name ?? ''
+  return [...(model.l2ByPool.get(pool) ?? []), ...(model.bgpByPool.get(pool) ?? [])].some(
+    ({ nodes, serviceSelectors }) => nodes.size > 0 && matchesAny(serviceSelectors, service.labels),
+  )
+}
