@@ -2837,7 +2837,7 @@ webhooks:
         operations: [CREATE, UPDATE]
         resources: [l2advertisements]
         scope: Namespaced
-  # Compares an object with others, and says how many Services lose their addresses with a pool. Only the API server may hear
+  # Compares an object with others, and says which Services lose an address or an advertisement. Only the API server may hear
   # that: the controllers fill in a path that nobody can guess. A call that fails is ignored, because users would read the
   # path in the error message, and controllers of other versions do not know it.
   - name: comparisonwebhook.metallb.io
@@ -2860,9 +2860,9 @@ webhooks:
       - apiGroups: [metallb.io]
         apiVersions: [v1beta1]
         operations: [DELETE]
-        resources: [bfdprofiles, ipaddresspools]
+        resources: [bfdprofiles, bgpadvertisements, ipaddresspools, l2advertisements]
         scope: Namespaced
-  # Never refuses a Service. The API server only calls it for unknown annotations with our prefixes, and passes its
+  # Never refuses a Service. The API server only calls it for keys that look like ours and have no effect, and passes its
   # warning on to the user.
   - name: servicewarningwebhook.metallb.io
     admissionReviewVersions: [v1]
@@ -2880,9 +2880,10 @@ webhooks:
     matchConditions:
       - name: unknown-annotation
         expression: >-
-          object.spec.type == 'LoadBalancer' && has(object.metadata.annotations) &&
-          object.metadata.annotations.exists(key, key.matches('^metallb[.](io|universe[.]tf)/') &&
-          !key.matches('/(address-pool|allow-shared-ip|loadBalancerIPs|healthCheckNodePort|ip-allocated-from-pool)$'))
+          object.spec.type == 'LoadBalancer' && (has(object.metadata.annotations) &&
+          object.metadata.annotations.exists(key, key.matches('^m[a-z]*l[a-z-]*b[a-z.]*/') && !key.matches(
+          '^metallb[.](io|universe[.]tf)/(address-pool|allow-shared-ip|loadBalancerIPs|healthCheckNodePort|ip-allocated-from-pool)$')) ||
+          has(object.metadata.labels) && object.metadata.labels.exists(key, key.matches('^m[a-z]*l[a-z-]*b[a-z.]*/')))
 ---
 # Source: metallb/templates/guard.yaml
 # The rights of the controllers say which objects they may change, and this says what in them, in case somebody has stolen a

@@ -28,16 +28,43 @@ function own(annotations: Annotated['annotations'], key: string): string | undef
   return Object.hasOwn(annotations, key) ? annotations[key] : undefined
 }
 
-export type UnknownAnnotation = Readonly<{ key: string; message: string }>
+/** `field` has the key. */
+export type UnknownAnnotation = Readonly<{ field: 'annotations' | 'labels'; key: string; message: string }>
 
-/** Unknown annotations with our prefixes, the first `most` by key. Most of them are misspelt. */
-export function unknownAnnotations({ annotations }: Annotated, most = Infinity): readonly UnknownAnnotation[] {
-  const keys = Object.keys(annotations).filter((key) => {
+/** Our prefixes, and what people make of them, such as `metalb.io/`. The chart's webhook for Services has the same. */
+const LIKE_OURS = /^m[a-z]*l[a-z-]*b[a-z.]*\//
+/** No valid key is longer. */
+const LONGEST_KEY = 317
+
+/** Keys that look like our annotations and have no effect, the first `most`: misspelt ones, and labels in their place. */
+export function unknownAnnotations(
+  service: Annotated & Partial<Pick<Service, 'labels'>>,
+  most = Infinity,
+): readonly UnknownAnnotation[] {
+  const { annotations, labels = {} } = service
+  const misspelt = keysLikeOurs(annotations).filter((key) => {
     const name = nameIn(key)
-    return name !== null && name !== WRITTEN && !NAMES.some((known) => known === name)
+    return name === null ? meantBy(key) !== undefined : name !== WRITTEN && !NAMES.some((known) => known === name)
   })
-  const named = keys.toSorted().slice(0, most)
-  return named.map((key) => ({ key, message: `there is no annotation ${quote(key)}; ${adviceOn(key)}` }))
+  const misplaced = keysLikeOurs(labels).filter((key) => {
+    const meant = meantBy(key)
+    return NAMES.some((name) => PREFIX + name === meant && !hasAnnotation(service, name))
+  })
+  return [
+    ...misspelt.slice(0, most).map((key) => {
+      return { field: 'annotations', key, message: `there is no annotation ${quote(key)}; ${adviceOn(key)}` } as const
+    }),
+    ...misplaced.map((key) => {
+      const message = `the label ${quote(key)} has no effect; did you mean the annotation ${meantBy(key)}?`
+      return { field: 'labels', key, message } as const
+    }),
+  ].slice(0, most)
+}
+
+function keysLikeOurs(map: Annotated['annotations']): readonly string[] {
+  return Object.keys(map)
+    .filter((key) => LIKE_OURS.test(key.slice(0, LONGEST_KEY)))
+    .toSorted()
 }
 
 /** Whether the key is a known annotation with the older prefix. */
@@ -53,7 +80,7 @@ export function nameIn(key: string): string | null {
 
 /** The annotation that was probably meant by an unknown one. A truncated name may differ more than a misspelt one. */
 export function meantBy(key: string): string | undefined {
-  const name = nameIn(key) ?? ''
+  const name = key.slice(key.indexOf('/') + 1)
   const whole = name.length < 4 ? undefined : NAMES.find((known) => known.startsWith(name))
   return whole === undefined ? nearest(PREFIX + name, KEYS) : PREFIX + whole
 }

@@ -117,6 +117,10 @@ export const ANNOTATIONS: readonly (readonly [string, string])[] = [
     'metallb.universe.tf/allow-shared',
     'Warning: there is no annotation "metallb.universe.tf/allow-shared"; did you mean metallb.io/allow-shared-ip?\n',
   ],
+  [
+    'metalb.io/address-pool',
+    'Warning: there is no annotation "metalb.io/address-pool"; did you mean metallb.io/address-pool?\n',
+  ],
   ['metallb.io/address-pool', ''],
   ['metallb.universe.tf/ip-allocated-from-pool', ''],
   ['example.com/adress-pool', ''],

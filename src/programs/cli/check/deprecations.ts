@@ -26,8 +26,8 @@ export function* deprecationWarnings(subject: Subject): Generator<Problem> {
     }
     if (object.kind !== 'Service' || textAt(object.spec, 'type') !== 'LoadBalancer') continue
     const { annotations } = object.metadata
-    for (const { key, message } of unknownAnnotations(object.metadata)) {
-      yield warning(object, { field: fieldText(['metadata', 'annotations', key]), code: 'unknownAnnotation', message })
+    for (const { field, key, message } of unknownAnnotations(object.metadata)) {
+      yield warning(object, { field: fieldText(['metadata', field, key]), code: 'unknownAnnotation', message })
     }
     for (const key of Object.keys(annotations).filter(isDeprecated)) {
       const current = PREFIX + key.slice(LEGACY_PREFIX.length)

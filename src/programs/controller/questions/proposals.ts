@@ -76,10 +76,10 @@ function* ofService({ object, service, model, ledger }: ServiceSituation): Gener
 
 /** Annotations of ours with their correct spelling. */
 export function* corrections({ object, service }: Pick<ServiceSituation, 'object' | 'service'>): Generator<Proposal> {
-  for (const { key } of unknownAnnotations(service, MOST_MISSPELT)) {
+  for (const { field, key } of unknownAnnotations(service, MOST_MISSPELT)) {
     const meant = meantBy(key)
     if (meant === undefined) continue
-    const annotations = { [key]: null, [meant]: service.annotations[key] ?? '' }
+    const annotations = { ...(field === 'annotations' && { [key]: null }), [meant]: service[field][key] ?? '' }
     yield { object, patch: { metadata: { annotations } } }
   }
 }
