@@ -39,6 +39,8 @@ before(async () => {
 if [ "$1" = exec ]; then
   while [ "$1" != -- ]; do shift; done
   shift 2
+  [ "$1" != --version ] || exec ${LAUNCHER} --version
+  [ "$1" != check ] || exec ${LAUNCHER} "$@" --namespace metallb-system --kubeconfig ${server.kubeconfigFor('controller')}
   exec ${LAUNCHER} "$@" --run-dir ${dirname(String(socket))}
 fi
 exec ${server.kubectl} "$@"
@@ -90,6 +92,32 @@ for (const [name, wrong, why] of STORY) {
     assert.deepEqual([await addressOf(server, wrong.metadata.name)], remedy.addresses)
   })
 }
+
+test('explain takes a Service as kubectl does; version and peers answer', async () => {
+  for (const typed of ['svc first', 'service/first -n default', 'services first -ndefault']) {
+    const { out, err } = await run(SCRIPT, 'explain', ...typed.split(' '))
+    assert.match(out, /^service \S*first: it has 192/, err)
+  }
+  assert.match((await run(SCRIPT, 'explain', 'svc', 'first', '-n', 'shop')).err, /no Service .* "shop\/first"/)
+  assert.match((await run(SCRIPT, 'version')).out, /^plugin (\S+)\ncontroller \1\n$/)
+  assert.match((await run(SCRIPT, 'peers')).out, /^No node has a BGP session/)
+})
+
+test('check judges a file together with the cluster', async () => {
+  const file = join(dirname(server.kubeconfig), 'change.json')
+  const checked = async (object: Manifest) => {
+    writeFileSync(file, JSON.stringify(object))
+    const { status, out, err } = await run(SCRIPT, 'check', file)
+    return `${status} ${out}${err}`
+  }
+  const held = (await addressOf(server, 'first')) ?? ''
+  assert.match(await checked(metallb('IPAddressPool', 'a', { addresses: [`${held}/32`] })), /^1 .*poolOverlap\b/s)
+  const twice = await checked(asking('a', { 'metallb.io/loadBalancerIPs': held }))
+  assert.match(twice, /change\.json:1:.* is asked for by default\/first too/s)
+  const moved = await checked(metallb('IPAddressPool', 'first', { addresses: ['198.51.100.0/28'] }))
+  assert.match(moved, /Services lose their addresses with this change of IPAddressPool first: default\/first/)
+  assert.match(await checked(asking('a', { 'metallb.io/address-pool': 'first' })), /^0 [^\n]*no problem[^\n]*\n$/i)
+})
 
 test('a terminal obeys nothing that a tenant writes', async () => {
   const pool = 'x\u001b]0;OWNED\u0007\u009b2J\r\u202e'

@@ -43,6 +43,7 @@ test('every program answers --help, and all of them together --version', () => {
   for (const program of ['', 'controller', 'speaker', 'check']) assert.match(help(program), /^Usage: metallb/)
   const { version }: { version: string } = JSON.parse(read('package.json'))
   assert.deepEqual(metallb('--version').stdout, `${version}\n`)
+  assert.ok(read('bin/kubectl-metallb').includes(`\nVERSION=${version}\n`), 'the plugin has the same version')
 })
 
 const KNOWN: Known = {

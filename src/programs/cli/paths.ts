@@ -11,7 +11,7 @@ import { readYaml } from '../../manifests/yaml.ts'
 import { openPath, unreadable } from './open-path.ts'
 
 /** Namespace of the metallb.io objects that count; null: the one that the files use. */
-type ReadPathsOptions = Readonly<{ namespace: string | null }>
+type ReadPathsOptions = Readonly<{ namespace: string | null; stdinName?: string }>
 
 export type PathFiles = Readonly<{ files: readonly ManifestFile[]; namespace: string }>
 
@@ -31,7 +31,8 @@ export async function readFiles(paths: readonly string[], options: ReadPathsOpti
     const files = openPath(path, ({ kind, message }) => {
       unread.push(unreadFile(kind.path, { severity: 'warning', code: 'unreadable', message }))
     })
-    for await (const content of files) contents.push(content)
+    for await (const content of files)
+      contents.push(path === '-' ? { ...content, file: options.stdinName ?? path } : content)
   }
   const { files, namespace } = readContents(contents, options)
   return { files: [...files, ...unread], namespace }

@@ -5,7 +5,7 @@ import { writeText } from '../../lib/output.ts'
 import { VERSION } from '../../lib/version.ts'
 import { integer, text, texts, toggle, wordList } from '../flags/flag.ts'
 import { columns, isHelp, type Program, program } from '../flags/program.ts'
-import { ASKING_FLAGS, outputFlag, RUN_DIR, SCREEN_FLAGS } from './asking-flags.ts'
+import { outputFlag, RUN_DIR, SCREEN_FLAGS } from './asking-flags.ts'
 import { OUTPUT_FORMATS } from './check/report.ts'
 import { copyEnvironment, EXIT, print } from './exit.ts'
 import { ROUTER_LANGUAGES } from './prefix-list/prefixes.ts'
@@ -62,11 +62,14 @@ const COMMANDS: Programs = {
       output: outputFlag(OUTPUT_FORMATS),
       'pod-network': wordList({ help: 'networks of the Pods, by commas, which no pool may overlap', initial: [] }),
       'service-network': wordList({ help: 'networks of the cluster IPs, the same', initial: [] }),
+      cluster: toggle({ help: "in a controller's Pod: check the files together with what runs there", initial: false }),
+      kubeconfig: text({ help: 'the same anywhere else, with this file', initial: '' }),
+      'stdin-name': text({ help: 'the name of the file that - reads, for messages', initial: '-' }),
     },
     run: async ({ words, values }) => {
       const { 'lb-class': lbClass, 'pod-network': podNetwork, 'service-network': serviceNetwork, ...others } = values
       const { check } = await import('./check/main.ts')
-      print(await check(words, { ...others, lbClass, podNetwork, serviceNetwork }))
+      print(await check(words, { ...others, stdinName: values['stdin-name'], lbClass, podNetwork, serviceNetwork }))
     },
   }),
   simulate: program({
@@ -98,9 +101,9 @@ const COMMANDS: Programs = {
   }),
   explain: program({
     about: 'Says why something is as it is, and the smallest change that would help. Asks the controller here.',
-    words: 'KIND NAME',
-    flags: SCREEN_FLAGS,
-    notes: '\nKIND is service, address, pool, peer, node or code. The NAME of a Service is NAMESPACE/NAME.\n',
+    words: 'KIND [NAME]',
+    flags: { ...SCREEN_FLAGS, namespace: text({ help: 'that of the Service', initial: '', letter: 'n' }) },
+    notes: '\nKIND is service, address, pool, peer, node or code. As with kubectl, svc/web -n shop works, too.\n',
     run: async ({ words, values }) => await (await import('./explain/main.ts')).main(words, values),
   }),
   doctor: program({
@@ -118,7 +121,7 @@ const COMMANDS: Programs = {
   peers: program({
     about: 'Shows the BGP peers of this node, or all about one of them and its routes. Asks the speaker here.',
     words: '[NAME]',
-    flags: ASKING_FLAGS,
+    flags: { ...SCREEN_FLAGS, cluster: toggle({ help: 'ask the controller here for all nodes', initial: false }) },
     run: async ({ words: [name], values }) => await (await import('./peers/main.ts')).main(name, values),
   }),
   vtysh: program({

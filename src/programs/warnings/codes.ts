@@ -22,6 +22,7 @@ export const CHECK_CODES = [
   'deprecatedVersion',
   'oldConfiguration',
   'addressAskedTwice',
+  'inUse',
   'otherClass',
   ...CLASH_CODES,
   'nothingFound',

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Collects all problems in a set of files, each once and with its place. */
 import { takenAddresses } from '../../../ipam/taken.ts'
-import { keyOfRef } from '../../../lib/object.ts'
+import { type KubeObject, keyOfRef } from '../../../lib/object.ts'
 import type { Problem } from '../../../lib/problem.ts'
 import { listAt, textAt } from '../../../lib/unchecked.ts'
 import { comparePaths } from '../../../manifests/files.ts'
@@ -41,9 +41,16 @@ export type CollectOptions = Readonly<{
   networks: readonly ClusterNetwork[]
 }>
 
-/** Returns the problems, sorted by place. One that another file may solve is a warning, not an error. */
-export function collectProblems(files: ManifestObjects, options: CollectOptions): readonly Problem[] {
-  const objects = files.entries.flatMap(({ object }) => object ?? [])
+/**
+ * Returns the problems, sorted by place. One that another file may solve is a warning, not an error. `running` are
+ * further objects, from a cluster.
+ */
+export function collectProblems(
+  files: ManifestObjects,
+  options: CollectOptions,
+  running: readonly KubeObject[] = [],
+): readonly Problem[] {
+  const objects = [...running, ...files.entries.flatMap(({ object }) => object ?? [])]
   const unusable = unusableIn(files)
   const draft = draftModel(objects, { namespace: options.namespace })
   const parsed = parseServices(objects)
@@ -53,7 +60,7 @@ export function collectProblems(files: ManifestObjects, options: CollectOptions)
   const services = parsed.services
     .filter(isOurs)
     .map((service) => withFleetAddress(service, globalServices))
-    .toSorted((a, b) => (a.key < b.key ? -1 : 1))
+    .toSorted((a, b) => Number(a.ingress.length === 0) - Number(b.ingress.length === 0) || (a.key < b.key ? -1 : 1))
   const networks = [...options.networks, ...clusterNetworksIn(objects)]
   const taken = [...takenAddresses(draft.model.nodes.values()).values()]
   const subject: Subject = { draft, objects, services, others, networks, taken, unusable }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `metallb check PATH…`: reports all problems in these files at once, without a cluster. */
+/** `metallb check PATH…`: reports all problems in these files at once. */
 import { parseCidr, rangeOf } from '../../../lib/prefix.ts'
 import { generalProblem, type Problem } from '../../../lib/problem.ts'
 import { OTHER_DOCUMENTS } from '../../../manifests/mixed.ts'
@@ -24,24 +24,38 @@ export type CheckOptions = Readonly<{
   /** CIDRs. */
   podNetwork: readonly string[]
   serviceNetwork: readonly string[]
+  /** Either makes it check the files together with the objects of a cluster. */
+  cluster?: boolean
+  kubeconfig?: string
+  stdinName?: string
 }>
 
 /** Returns the output and the exit status. Throws Fault if arguments are invalid or files cannot be read. */
 export async function check(paths: readonly string[], options: CheckOptions): Promise<Printout> {
-  const { lbClass: classes } = options
+  const { lbClass: classes, cluster: isInPod = false, kubeconfig = '', stdinName = '-' } = options
   const networks = [...networksOf('Pod', options.podNetwork), ...networksOf('Service', options.serviceNetwork)]
-  const { files, namespace } = await readFiles(paths, { namespace: options.namespace || null })
-  const clusters = clustersIn(files)
+  const beside = isInPod || kubeconfig !== '' ? await import('./live.ts') : null
+  const live = await beside?.readCluster({
+    kubeconfig,
+    namespace: options.namespace || (isInPod ? '' : USUAL_NAMESPACE),
+  })
+  const { files, namespace } = await readFiles(paths, {
+    namespace: live?.namespace ?? (options.namespace || null),
+    stdinName,
+  })
+  const clusters = live ? [files] : clustersIn(files)
   const found = clusters
     .flatMap((cluster) => {
-      const problems = collectProblems(gather(cluster), { namespace, classes, networks })
+      const rules = { namespace, classes, networks }
+      if (beside && live) return beside.problemsBeside(gather(cluster), live.objects, rules)
+      const problems = collectProblems(gather(cluster), rules)
       return withOverlapsJudged(withDuplicatesJudged(problems, cluster), cluster, namespace)
     })
     .filter(({ code }) => clusters.length === 1 || !PERHAPS_ELSEWHERE.has(code))
     .toSorted(byPlace)
   const all = gather(files)
   const { entries, ignored, lineOf } = all
-  const elsewhere = options.namespace || namespace === USUAL_NAMESPACE ? [] : allElsewhere(all)
+  const elsewhere = options.namespace || live || namespace === USUAL_NAMESPACE ? [] : allElsewhere(all)
   const others = ignored.get(OTHER_DOCUMENTS) ?? 0
   const isEmpty = entries.length === 0 && ignored.size === (others > 0 ? 1 : 0) && found.length === 0
   const problems = isEmpty ? [nothingFound(paths)] : [...elsewhere, ...found]

@@ -9,7 +9,7 @@ import { Ledger } from '../../../ipam/ledger.ts'
 import type { Refusal } from '../../../ipam/refusal.ts'
 import { type Request, requestOf } from '../../../ipam/request.ts'
 import { type SharingConflict, Usage } from '../../../ipam/sharing.ts'
-import { formatIp } from '../../../lib/ip.ts'
+import { formatIp, parseIp } from '../../../lib/ip.ts'
 import { type KubeObject, keyOf, keyOfObject } from '../../../lib/object.ts'
 import type { Problem } from '../../../lib/problem.ts'
 import { fieldText } from '../../../manifests/schema-problems.ts'
@@ -20,7 +20,7 @@ import type { Service } from '../../../model/service.ts'
 import { list, quote } from '../../../model/wording.ts'
 import { metallbObjects, type Subject, warning } from '../../warnings/subject.ts'
 
-/** Warnings about the requests of Services, by key. If two request one address, the later one gets the warning. */
+/** Warnings about the requests of Services, in their order. If two request or hold one address, the later one gets the warning. */
 export function* requestWarnings(subject: Subject): Generator<Problem> {
   const objects = new Map(subject.objects.map((object) => [keyOfObject(object), object]))
   const ledger = ledgerOf(subject)
@@ -109,7 +109,7 @@ function fieldOfAnnotation({ annotations }: Service, name: AnnotationName): stri
 function* askedTwice(request: Request, object: KubeObject, usages: Map<string, Usage>): Generator<Problem> {
   const { service, wanted, terms } = request
   if (!wanted.ok) return
-  for (const ip of wanted.ips) {
+  for (const ip of wanted.ips.length > 0 ? wanted.ips : service.ingress.flatMap((held) => parseIp(held.ip) ?? [])) {
     const address = formatIp(ip)
     const usage = usages.get(address) ?? new Usage()
     usages.set(address, usage)

@@ -15,11 +15,12 @@ const HERE = import.meta.dirname
 const PLACES = [join(HERE, 'errors.md'), join(HERE, '../../../../docs/errors.md')]
 const KINDS = [...EXPLAINED_KINDS, 'code']
 
-/** The first arguments are the kind and the name, which is `namespace/name` for a Service. */
+/** `words` name the thing; see `subjectOf`. */
 export async function main(
-  [kind = '', name = '']: readonly string[],
-  { output, 'run-dir': runDir, ...flags }: ScreenFlags,
+  words: readonly string[],
+  { output, 'run-dir': runDir, namespace, ...flags }: ScreenFlags & Readonly<{ namespace: string }>,
 ): Promise<void> {
+  const { kind, name } = subjectOf(words, namespace)
   const layout = terminalLayout(flags)
   if (kind === 'code') {
     const page = readErrorPage()
@@ -29,12 +30,35 @@ export async function main(
     show({ text, status: EXIT.fine })
     return
   }
-  if (!KINDS.includes(kind)) throw usage(`${quote(kind)} cannot be explained${adviceOn(kind, KINDS)}`)
   const document = await askController<ExplainDocument>(runDir, 'explain', { kind, name })
   if (!document.found) throw usage(document.answer)
   const section = document.code === null ? [] : (readErrorPage().get(document.code) ?? [])
   const text = output === 'json' ? json(document) : textOf(document, section, layout)
   show({ text, status: document.isTrouble ? EXIT.refused : EXIT.fine })
+}
+
+/** Other words for the kinds: those of kubectl. */
+const SYNONYMS: ReadonlyMap<string, string> = new Map([
+  ['svc', 'service'],
+  ['ip', 'address'],
+  ['ipaddresspool', 'pool'],
+  ['bgppeer', 'peer'],
+  ['no', 'node'],
+])
+
+/**
+ * Reads `KIND NAME` or `KIND/NAME` as kubectl does. The name of a Service gets `namespace` if it has none. Throws
+ * UsageFault.
+ */
+export function subjectOf(words: readonly string[], namespace: string): Readonly<{ kind: string; name: string }> {
+  const [typed = '', ...parts] = words.join('/').split('/')
+  const word = typed.toLowerCase().replace(/\.metallb\.io$/, '')
+  const kinds = [word, word.replace(/s$/, ''), word.replace(/es$/, '')].map((one) => SYNONYMS.get(one) ?? one)
+  const kind = kinds.find((one) => KINDS.includes(one))
+  if (kind === undefined) throw usage(`${quote(typed)} cannot be explained${adviceOn(typed, KINDS)}`)
+  const name = parts.join('/')
+  if (name === '') throw usage(`which ${kind}? Write: explain ${kind} NAME`)
+  return { kind, name: kind === 'service' && parts.length === 1 && namespace !== '' ? `${namespace}/${name}` : name }
 }
 
 function adviceOn(word: string, known: readonly string[]): string {

@@ -1,16 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `metallb peers`: the BGP sessions of the speaker on this node. */
+/** `metallb peers`: the BGP sessions of the speaker on this node, or of all nodes. */
 import { nearest } from '../../../lib/nearest.ts'
 import { writeText } from '../../../lib/output.ts'
 import { listAt, textAt } from '../../../lib/unchecked.ts'
+import type { StatusDocument } from '../../controller/questions/status-document.ts'
+import { columns } from '../../daemon/text-table.ts'
+import { askController } from '../ask-daemon.ts'
 import type { AskingFlags } from '../asking-flags.ts'
-import { EXIT, json } from '../exit.ts'
+import { EXIT, json, usage } from '../exit.ts'
 import { aboutPeer, askPeers } from './document.ts'
 import { onePeer } from './one-peer.ts'
 import { peersTable } from './table.ts'
 
 /** `name` undefined: all peers. */
-export async function main(name: string | undefined, { output, 'run-dir': runDirectory }: AskingFlags): Promise<void> {
+export async function main(
+  name: string | undefined,
+  flags: AskingFlags & Readonly<{ cluster: boolean }>,
+): Promise<void> {
+  if (flags.cluster) return void writeText(await allSessions(name, flags))
+  const { output, 'run-dir': runDirectory } = flags
   const isTable = name === undefined && output === 'table'
   const daemon = { program: 'speaker', runDirectory }
   const document = await askPeers(daemon, isTable ? ['node', 'peers', 'held'] : [])
@@ -23,6 +31,26 @@ export async function main(name: string | undefined, { output, 'run-dir': runDir
   const nowMs = Date.now()
   const forPeople = () => (name === undefined ? peersTable(about, nowMs) : onePeer(about, nowMs))
   writeText(output === 'json' ? json(about) : forPeople())
+}
+
+/** The sessions of all nodes, as the controller knows them. */
+async function allSessions(
+  name: string | undefined,
+  { output, 'run-dir': runDirectory }: AskingFlags,
+): Promise<string> {
+  const known = await askController<StatusDocument>(runDirectory, 'status', { only: 'version,sessions' })
+  if (!known.sessions) throw usage('the controller cannot read the sessions from an API server')
+  const sessions = known.sessions.filter(({ peer }) => peer === (name ?? peer))
+  if (output === 'json') return json({ sessions })
+  if (sessions.length === 0) return 'No node has a BGP session: create a BGPPeer, or look at its nodeSelectors.\n'
+  return columns(sessions, {
+    NODE: ({ node }) => node,
+    PEER: ({ peer }) => peer,
+    ADDRESS: ({ router, vrf }) => (vrf === '' ? router : `${router} in VRF ${vrf}`),
+    STATE: ({ state }) => state,
+    BFD: ({ bfd }) => bfd,
+    MESSAGE: ({ message }) => message,
+  })
 }
 
 /** Returns one sentence, with the peer that was probably meant, or the names of all peers. */

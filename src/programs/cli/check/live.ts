@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+/** `metallb check --cluster`: judges files as a change of what runs in a cluster. */
+
+import { hasCode } from '../../../kube/api.ts'
+import { CONFIGURATION, NAMESPACES, NODES, SECRETS, SERVICE_CIDRS, SERVICES } from '../../../kube/resource.ts'
+import { type KubeObject, keyOfObject, keyOfRef } from '../../../lib/object.ts'
+import type { Problem } from '../../../lib/problem.ts'
+import type { ManifestObjects } from '../../../manifests/objects.ts'
+import { validateStructure } from '../../../manifests/schema.ts'
+import { parseService } from '../../../model/service.ts'
+import { askFor, listLive } from '../../controller/webhooks/admit.ts'
+import { lossesBy } from '../../controller/webhooks/losses.ts'
+import { openApi } from '../../daemon/open-api.ts'
+import { warning } from '../../warnings/subject.ts'
+import { type CollectOptions, collectProblems } from './collect.ts'
+
+export type LiveObjects = Readonly<{ objects: readonly KubeObject[]; namespace: string }>
+
+/** Reads what the rules need, with the kubeconfig or else the own Pod's credentials. Throws Fault. */
+export async function readCluster(flags: Readonly<{ kubeconfig: string; namespace: string }>): Promise<LiveObjects> {
+  const { api, namespace } = await openApi('controller', flags)
+  const lists = [SERVICES, NODES, NAMESPACES, SERVICE_CIDRS, SECRETS, ...CONFIGURATION].map(async (resource) => {
+    return await listLive(askFor(api), resource, resource === SERVICES ? '' : namespace).catch((thrown: unknown) => {
+      if (resource === SERVICE_CIDRS && hasCode(thrown, 'notFound')) return [] // before Kubernetes 1.33
+      throw thrown
+    })
+  })
+  const objects = (await Promise.all(lists).finally(() => api.close())).flat().flatMap((object) => {
+    const structure = validateStructure(object)
+    return structure.ok ? structure.object : []
+  })
+  return { objects, namespace }
+}
+
+/** The problems of the files' objects, and those that the files would cause for others. Pure. */
+export function problemsBeside(
+  files: ManifestObjects,
+  live: readonly KubeObject[],
+  options: CollectOptions,
+): readonly Problem[] {
+  const own = new Set(files.entries.map(({ ref }) => keyOfRef(ref)))
+  const others = live.filter((object) => !own.has(keyOfObject(object)))
+  const known = collectProblems({ ...files, entries: [], problems: [] }, options, live)
+  const before = new Set(known.map(gistOf))
+  const caused = collectProblems(files, options, others).filter((problem) => {
+    return problem.file !== undefined || !before.has(gistOf(problem))
+  })
+  return [...caused, ...lossWarnings(files, live, options.namespace)]
+}
+
+function gistOf({ object, field, code }: Problem): string {
+  return `${keyOfRef(object)} ${field} ${code}`
+}
+
+function lossWarnings(files: ManifestObjects, live: readonly KubeObject[], namespace: string): readonly Problem[] {
+  const services = live.flatMap((object) => {
+    const parsed = object.kind === SERVICES.kind ? parseService(object, { fillDefaults: false }) : null
+    return parsed?.ok ? parsed.service : []
+  })
+  const given = files.entries.flatMap(({ object }) => object ?? [])
+  const running = new Map(live.map((object) => [keyOfObject(object), object]))
+  const objects = [...new Map([...running, ...given.map((one) => [keyOfObject(one), one] as const)]).values()]
+  return given.flatMap((fresh) => {
+    const old = running.get(keyOfObject(fresh))
+    const losses = old ? lossesBy({ old, fresh }, { objects, namespace, services }) : []
+    return losses.map((message) => files.locate(warning(fresh, { field: 'spec', code: 'inUse', message })))
+  })
+}

@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { subjectOf } from './main.ts'
+
+const CASES: [typed: string, namespace: string, meant: string | RegExp][] = [
+  ['service shop/web', '', 'service shop/web'],
+  ['svc web', '', 'service web'],
+  ['service/web', 'shop', 'service shop/web'],
+  ['Services web', 'shop', 'service shop/web'],
+  ['svc/shop/web', 'other', 'service shop/web'],
+  ['ipaddresspools.metallb.io/lan', 'shop', 'pool lan'],
+  ['addresses 2001:db8::1', '', 'address 2001:db8::1'],
+  ['no node-1', '', 'node node-1'],
+  ['svc', '', /which service\? Write: explain service NAME/],
+  ['servce web', '', /did you mean service\?/],
+  ['web', '', /"web" cannot be explained; there are service, /],
+]
+for (const [typed, namespace, meant] of CASES) {
+  test(`explain ${typed}${namespace && ` -n ${namespace}`}`, () => {
+    const words = typed.split(' ')
+    if (typeof meant === 'string') assert.equal(Object.values(subjectOf(words, namespace)).join(' '), meant)
+    else assert.throws(() => subjectOf(words, namespace), meant)
+  })
+}
