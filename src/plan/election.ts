@@ -63,7 +63,16 @@ export function rankingOf(ballot: Ballot): string[] {
   return [...new Set([...order.slice(0, firstDrained), ...heirs, ...order])]
 }
 
-function scoreOf(node: string, { ads }: Ballot): number {
+/** Tells for any other node whether it comes before `node` by score and hash. Each answer costs at most one hash. */
+export function comesBefore(node: string, ballot: Pick<Ballot, 'ads' | 'ip'>): (other: string) => boolean {
+  const [score, digest] = [scoreOf(node, ballot), digestOf(node, ballot.ip)]
+  return (other) => {
+    const theirs = scoreOf(other, ballot)
+    return theirs === score ? digestOf(other, ballot.ip) < digest : theirs > score
+  }
+}
+
+function scoreOf(node: string, { ads }: Pick<Ballot, 'ads'>): number {
   let score = 0
   for (const { scores } of ads) score += scores.get(node) ?? 0
   return score

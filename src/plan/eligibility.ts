@@ -79,18 +79,23 @@ export function qualify(
  * a condition that no remaining node meets is ignored.
  */
 export function candidatesOf(qualification: Qualification): string[] {
-  const { gate, world, isInNetwork } = qualification
   const ungated = { ...qualification, gate: null }
-  const able: string[] = []
-  for (const node of world.speakers) if (obstacleOn(node, ungated) === null) able.push(node)
-  const near = isInNetwork ? preferring(able, isInNetwork) : able
-  return gate ? preferring(near, (node) => !failsGate(node, gate, world)) : near
+  const shortcomings = shortcomingsOf(qualification)
+  let fewest = Infinity
+  let best: string[] = []
+  for (const node of qualification.serving ?? qualification.world.speakers) {
+    const own = shortcomings(node)
+    if (own > fewest || obstacleOn(node, ungated) !== null) continue
+    if (own < fewest) [fewest, best] = [own, []]
+    best.push(node)
+  }
+  return best
 }
 
-/** The nodes that meet the condition; all of them if none does. */
-function preferring(nodes: string[], isMet: (node: string) => boolean): string[] {
-  const better = nodes.filter((node) => isMet(node))
-  return better.length > 0 ? better : nodes
+/** What makes a node a later choice, as a number. Being outside the network weighs more than a failed health check. */
+export function shortcomingsOf({ gate, world, isInNetwork }: Qualification): (node: string) => number {
+  const failing = gate ? world.failing?.get(gateKey(gate)) : undefined
+  return (node) => (isInNetwork?.(node) === false ? 2 : 0) + (failing?.has(node) ? 1 : 0)
 }
 
 /** What keeps `node` from answering, as the second half of a sentence about it; null: nothing. */

@@ -7,6 +7,7 @@ import type { Endpoint } from '../model/endpoint.ts'
 import { matchesAny } from '../model/selector.ts'
 import type { AnnouncedService } from '../model/service.ts'
 import { list } from '../model/wording.ts'
+import { nodeAheadOf } from './ahead.ts'
 import { whyNotOnLayer2 } from './clusters.ts'
 import { type Ballot, rankingOf, winnerOf } from './election.ts'
 import {
@@ -22,8 +23,8 @@ import {
 import { type Silence, type SilenceReason, silence } from './silence.ts'
 import type { Site, World } from './world.ts'
 
-/** `owner`: the node that answers instead, if that is the reason. */
-export type L2Plan = Readonly<{ announce: true; claims: readonly Claim[] }> | (Silence & Readonly<{ owner?: string }>)
+/** `ahead`: the node that answers instead, if that is the reason; in a large ring any node that comes before this one. */
+export type L2Plan = Readonly<{ announce: true; claims: readonly Claim[] }> | (Silence & Readonly<{ ahead?: string }>)
 
 /** What `node` announces for this Service on Layer 2, or why it announces nothing. */
 export function planL2(service: AnnouncedService, endpoints: readonly Endpoint[], { world, node }: Site): L2Plan {
@@ -31,13 +32,13 @@ export function planL2(service: AnnouncedService, endpoints: readonly Endpoint[]
   if (!contest.ok) return contest.silence
   const mine = contest.ads.filter(({ nodes }) => nodes.has(node))
   if (mine.length === 0) return silence('noMatchingAdvertisement', nobodySelects(node, service, contest))
+  const ahead = nodeAheadOf(node, contest)
+  if (ahead !== null) return behind(ahead, `node ${ahead} comes before ${node} for ${contest.ip}`, { node, contest })
   const owner = winnerOf(ballotOf(contest))
   if (owner === null && heirOf(contest) === node)
     return silence('announceFailed', withoutInterface(node, { ...contest, ads: mine }))
-  if (owner !== node) {
-    const why = silence('notOwner', somebodyElse(owner, node, contest))
-    return owner === null ? why : { ...why, owner }
-  }
+  if (owner === null) return silence('notOwner', nobodyCan(contest))
+  if (owner !== node) return behind(owner, `node ${owner} answers for ${contest.ip}`, { node, contest })
   const interfaces = interfacesOf(mine)
   return { announce: true, claims: contest.ips.map((ip) => ({ ip, interfaces })) }
 }
@@ -150,14 +151,16 @@ function withoutInterface(node: string, contest: Contest): string {
   return `no node that could answer for ${ip} has ${what} ${list(named)}, which L2Advertisement ${names} asks for`
 }
 
-function somebodyElse(owner: string | null, node: string, contest: Contest): string {
-  if (owner === null) {
-    const nodes = new Set(contest.ads.flatMap((ad) => [...ad.nodes]))
-    const obstacles = [...nodes].toSorted().map((name) => `${name} ${obstacleOn(name, contest)}`)
-    return `no node can answer for ${contest.ip}: ${list(obstacles)}`
-  }
-  const obstacle = obstacleOn(node, contest) ?? drawbackOf(node, owner, contest)
-  return `node ${owner} answers for ${contest.ip}${obstacle === null ? '' : `; ${node} ${obstacle}`}`
+function nobodyCan(contest: Contest): string {
+  const nodes = new Set(contest.ads.flatMap((ad) => [...ad.nodes]))
+  const obstacles = [...nodes].toSorted().map((name) => `${name} ${obstacleOn(name, contest)}`)
+  return `no node can answer for ${contest.ip}: ${list(obstacles)}`
+}
+
+/** The plan of `node` if the node `ahead` comes before it. */
+function behind(ahead: string, fact: string, { node, contest }: Readonly<{ node: string; contest: Contest }>): L2Plan {
+  const obstacle = obstacleOn(node, contest) ?? drawbackOf(node, ahead, contest)
+  return { ...silence('notOwner', obstacle === null ? fact : `${fact}; ${node} ${obstacle}`), ahead }
 }
 
 /** Why `node`, which could answer, is a later choice than `owner`; null: only by the order of the election. */

@@ -275,14 +275,15 @@ export function nameOf(number: number): string {
 }
 
 export function addressOf(number: number): string {
-  return `10.0.0.${number + 1}`
+  return `10.0.${(number + 1) >> 8}.${(number + 1) & 255}`
 }
 
 function addresses(nodes: readonly SpeakerNode[]): string[] {
   return nodes.map(({ address }) => address)
 }
 
-function linkOf(node: number, sketch: LinkSketch, at: number): Link {
+/** The link with the number `at` of a node. */
+export function linkOf(node: number, sketch: LinkSketch, at: number): Link {
   const [high, low] = [node + 1, at + 1].map((number) => number.toString(16).padStart(2, '0'))
   const mac = `02:00:00:00:${high}:${low}`
   const flags = {

@@ -7,17 +7,17 @@ import type { SilenceReason } from '../../plan/silence.ts'
 /** A decision for one protocol. */
 type Outcome =
   | Readonly<{ announce: true; ips: readonly string[] }>
-  | Readonly<{ announce: false; reason: SilenceReason; message: string; owner?: string | null | undefined }>
+  | Readonly<{ announce: false; reason: SilenceReason; message: string; ahead?: string | null | undefined }>
 
 export const PROTOCOLS = ['layer2', 'bgp'] as const
 export type Protocol = (typeof PROTOCOLS)[number]
 
-/** If nothing is announced, `ips` is empty, `why` has the reason, and `owner` is the node that announces instead. */
+/** If nothing is announced, `ips` is empty, `why` has the reason, and `ahead` is a node that comes before this one. */
 export type Words = Readonly<{
   text: string
   ips: readonly string[]
   why: Readonly<Record<string, string>>
-  owner?: string | undefined
+  ahead?: string | undefined
 }>
 
 export class Decisions {
@@ -37,9 +37,9 @@ export class Decisions {
     return this.#said
   }
 
-  /** Services for which one of these nodes answers. */
-  *ownedBy(nodes: ReadonlySet<string>): Generator<string> {
-    for (const [key, { owner }] of this.#said) if (owner !== undefined && nodes.has(owner)) yield key
+  /** Services that this node leaves to one of these nodes. They include all that it takes over if one of them dies. */
+  *leftTo(nodes: ReadonlySet<string>): Generator<string> {
+    for (const [key, { ahead }] of this.#said) if (ahead !== undefined && nodes.has(ahead)) yield key
   }
 
   /** Services that this node announces. */
@@ -75,7 +75,7 @@ export class Decisions {
     const protocol = this.#protocol
     const place = `from node "${this.#node}" with protocol "${protocol}"`
     if (now.ips.length > 0) {
-      const msg = `announcing ${place}: ${protocol === 'layer2' ? leading(now.ips, before?.owner) : now.ips.join(', ')}`
+      const msg = `announcing ${place}: ${protocol === 'layer2' ? leading(now.ips, before?.ahead) : now.ips.join(', ')}`
       this.#log.info(msg, { event: 'serviceAnnounced', service, ips: now.ips, protocol })
       return
     }
@@ -103,8 +103,8 @@ function leading(ips: readonly string[], former: string | undefined): string {
 
 function wordsFor(outcome: Outcome): Words {
   if (!outcome.announce) {
-    const { reason, message, owner } = outcome
-    return { text: reason, ips: [], why: { reason, message }, owner: owner ?? undefined }
+    const { reason, message, ahead } = outcome
+    return { text: reason, ips: [], why: { reason, message }, ahead: ahead ?? undefined }
   }
   return { text: outcome.ips.join(), ips: outcome.ips, why: {} }
 }

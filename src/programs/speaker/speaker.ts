@@ -327,7 +327,7 @@ export class Speaker {
     if (!wasStale && this.#members?.fingerprint === before?.fingerprint) return
     // First the Services for which nobody may answer now.
     const gone = before && this.#members && weakenedSince(before, this.#members)
-    for (const key of gone?.size ? this.#decisions.layer2.ownedBy(gone) : []) this.#dirty.add(key)
+    for (const key of gone?.size ? this.#decisions.layer2.leftTo(gone) : []) this.#dirty.add(key)
     for (const key of this.#catalog.keys()) this.#dirty.add(key)
   }
 

@@ -256,7 +256,7 @@ export function nodeSteps(service: Service, around: Around): readonly ExplainSte
   const remaining = { ...world, speakers: world.speakers.difference(passed) }
   const layer2 = nodes.map((node): Fact => {
     const plan = planL2(service, endpoints, { world: remaining, node })
-    const isWrong = !plan.announce && plan.owner === undefined && isAmiss(plan)
+    const isWrong = !plan.announce && plan.ahead === undefined && isAmiss(plan)
     if (!plan.announce) return passed.get(node) ?? fact(isWrong ? false : null, plan.message, node)
     const should = announcing(node, 'answer ARP and NDP requests', says('layer2', node))
     return should.holds === false ? { ...should, text: should.text + reportOf(node, speakers) } : should
