@@ -1,0 +1,174 @@
+// SPDX-License-Identifier: Apache-2.0
+import { connect, type Socket } from 'node:net'
+import { getSystemErrorName } from 'node:util'
+import type { Clock, Timer } from '../lib/clock.ts'
+import {
+  type ConnectionCounters,
+  type ConnectionList,
+  decodeReport,
+  encodeOrder,
+  REPORT_BYTES,
+  type WriterReport,
+} from './codec.ts'
+import { Entries } from './entries.ts'
+
+/** Where the program listens unless --socket says otherwise. The chart gives both containers this directory. */
+export const CONNECTIONS_SOCKET = '/run/metallb-connections/socket'
+const RETRY_MS = 200
+
+/**
+ * - `starting`: the program has not written a list of this connection yet
+ * - `writing`: the kernel took the last list
+ * - `absent`: the program does not answer; the rules that it wrote stay as they are
+ * - `failing`: the kernel refuses the rules; the program tries again each second
+ */
+export type WriterState = Readonly<{ code: 'starting' | 'writing' } | { code: 'absent' | 'failing'; why: string }>
+
+export type ConnectionRulesOptions = Readonly<{
+  socketPath: string
+  clock: Clock
+  /** Called when `state` has changed. */
+  onChange(state: WriterState): void
+}>
+
+const CURES: Readonly<Record<string, string>> = {
+  EPERM: 'give the container "connections" the capability NET_ADMIN',
+  ENOENT: 'load the kernel modules of nftables for ct, dup, hash, limit and reject',
+  ENOTSUP: 'use Linux 5.10 or newer, with nftables',
+  EPROTONOSUPPORT: 'load the kernel module nf_tables',
+  E2BIG: 'the list has more entries than the program takes',
+}
+
+/**
+ * The speaker's end of the socket. It sends the differences once in a turn of the loop, connects again by itself, and
+ * then sends everything. No method throws for a fault of the program: `state` says what is wrong.
+ */
+export class ConnectionRules {
+  state: WriterState = { code: 'starting' }
+  /** As last reported; at most a second old while the program answers. */
+  counters: ConnectionCounters = { found: 0, passed: 0, limited: 0, blocked: 0 }
+  readonly #options: ConnectionRulesOptions
+  readonly #entries = new Entries()
+  #socket: Socket | undefined
+  #timer: Timer | undefined
+  #phase: 'collecting' | 'running' | 'removing' | 'closed' = 'collecting'
+  /** What the program has not been sent. */
+  #due: 'nothing' | 'changes' | 'everything' = 'everything'
+  /** Commits and removes of this connection: sent, and carried out. */
+  #sent = 0
+  #done = 0
+  /** Each waits for a number of `#done`; 0 stands for the next commit. */
+  #waiting: { done: number; resolve: () => void }[] = []
+
+  constructor(options: ConnectionRulesOptions) {
+    this.#options = options
+    this.#connect()
+  }
+
+  /** Replaces what one Service needs; empty lists take it out. The cost does not depend on the number of Services. */
+  set(service: string, list: ConnectionList): void {
+    if (!this.#entries.set(service, list) || this.#due !== 'nothing') return
+    this.#due = 'changes'
+    setImmediate(() => this.#send())
+  }
+
+  /** Says that all Services were set. Until then the kernel keeps the rules of the speaker before. */
+  begin(): void {
+    if (this.#phase !== 'collecting') return
+    this.#phase = 'running'
+    this.#send()
+  }
+
+  /** Resolves when the program has answered to all that was set, or after `close`. Wait with a time limit. */
+  written(): Promise<void> {
+    const idle = this.#due === 'nothing'
+    if (this.#phase === 'closed' || (idle && this.#done === this.#sent)) return Promise.resolve()
+    return new Promise((resolve) => this.#waiting.push({ done: idle ? this.#sent : 0, resolve }))
+  }
+
+  /** Deletes the tables, also before `begin`; nothing is written afterwards. Resolves like `written`. */
+  remove(): Promise<void> {
+    if (this.#phase === 'closed') return Promise.resolve()
+    this.#phase = 'removing'
+    this.#due = 'everything'
+    this.#send()
+    return this.written()
+  }
+
+  /** Closes the socket. The rules stay, and a program that was told to stop ends now. */
+  close(): void {
+    this.#phase = 'closed'
+    this.#timer?.cancel()
+    this.#socket?.destroy()
+    for (const { resolve } of this.#waiting.splice(0)) resolve()
+  }
+
+  #connect(): void {
+    const { socketPath, clock } = this.#options
+    const socket = connect(socketPath, () => {
+      this.#socket = socket
+      this.#enter({ code: 'starting' })
+      if (this.#phase === 'closed') socket.destroy()
+      else this.#send()
+    })
+    let why = 'it closed the connection'
+    let unread: Buffer = Buffer.alloc(0)
+    socket.on('data', (bytes: Buffer) => {
+      unread = Buffer.concat([unread, bytes])
+      for (; unread.length >= REPORT_BYTES && !socket.destroyed; unread = unread.subarray(REPORT_BYTES)) {
+        const report = decodeReport(unread)
+        if (report) this.#hear(report)
+        else socket.destroy(new Error('it is of another version than the speaker'))
+      }
+    })
+    socket.on('error', (error: NodeJS.ErrnoException) => {
+      why = error.code ?? error.message
+    })
+    socket.on('close', () => {
+      if (this.#phase === 'closed') return
+      this.#socket = undefined
+      this.#due = 'everything'
+      this.#sent = 0
+      this.#done = 0
+      for (const waiter of this.#waiting) waiter.done = 0
+      this.#timer = clock.after(RETRY_MS, () => this.#connect())
+      this.#enter({ code: 'absent', why: `the program "connections" does not answer at ${socketPath} (${why})` })
+    })
+  }
+
+  /** One commit at a time: while the program hangs, changes replace each other here, and nothing piles up. */
+  #send(): void {
+    if (this.#phase === 'collecting' || this.#phase === 'closed' || this.#due === 'nothing') return
+    if (!this.#socket || this.#done < this.#sent) return
+    const changes = this.#entries.takeChanges()
+    const list = this.#due === 'everything' ? [encodeOrder('whole'), ...this.#entries.all()] : changes
+    const records = this.#phase === 'removing' ? [encodeOrder('remove')] : [...list, encodeOrder('commit')]
+    this.#socket.write(Buffer.concat(records))
+    this.#due = 'nothing'
+    this.#sent++
+    for (const waiter of this.#waiting) waiter.done ||= this.#sent
+  }
+
+  #hear({ errno, done, counters }: WriterReport): void {
+    this.counters = counters
+    this.#done = done
+    if (errno !== 0) this.#enter({ code: 'failing', why: refusal(errno) })
+    else if (done > 0) this.#enter({ code: 'writing' })
+    const waiting = Object.groupBy(this.#waiting, (waiter) => (waiter.done > 0 && waiter.done <= done ? 'over' : 'on'))
+    this.#waiting = waiting.on ?? []
+    for (const { resolve } of waiting.over ?? []) resolve()
+    this.#send()
+  }
+
+  #enter(state: WriterState): void {
+    if (this.#phase === 'closed' || JSON.stringify(state) === JSON.stringify(this.state)) return
+    this.state = state
+    this.#options.onChange(state)
+  }
+}
+
+function refusal(errno: number): string {
+  const name = getSystemErrorName(-errno)
+  const cure = CURES[name] ?? 'read the log of the container "connections"'
+  return `the program "connections" cannot write its rules (${name}): ${cure}`
+}

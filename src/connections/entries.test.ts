@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { type Ip, parseIp } from '../lib/ip.ts'
+import { type ConnectionList, decodeReport, encodePut } from './codec.ts'
+import { Entries } from './entries.ts'
+
+const ip = (text: string): Ip => parseIp(text) ?? assert.fail(text)
+const ADDRESS = ip('192.0.2.1')
+const NONE: ConnectionList = { finds: [], rejects: [] }
+const REJECT: ConnectionList = { finds: [], rejects: [ADDRESS] }
+const asking = (node: number): ConnectionList => ({
+  finds: [{ ip: ADDRESS, port: 80, ask: [ip(`10.0.0.${node}`)] }],
+  rejects: [],
+})
+/** Kind, port, and the last byte of the first node to ask. */
+const brief = (record: Buffer) => `${record[0] === 2 ? 'put' : 'delete'} ${record.readUInt16BE(2)} ${record[23]}`
+
+type Step = [service: string, list: ConnectionList]
+const CASES: [string, Step[], Step, changes: string[], all: string[]][] = [
+  ['a new Service', [], ['a', asking(1)], ['put 80 1'], ['put 80 1']],
+  ['an equal list', [['a', asking(1)]], ['a', asking(1)], [], ['put 80 1']],
+  ['another node', [['a', asking(1)]], ['a', asking(2)], ['put 80 2'], ['put 80 2']],
+  ['a Service goes', [['a', asking(1)]], ['a', NONE], ['delete 80 0'], []],
+  ['the reject rule instead', [['a', asking(1)]], ['a', REJECT], ['delete 80 0', 'put 0 0'], ['put 0 0']],
+  [
+    'one of two that share an address goes',
+    [
+      ['a', REJECT],
+      ['b', REJECT],
+    ],
+    ['a', NONE],
+    ['put 0 0'],
+    ['put 0 0'],
+  ],
+  [
+    'the Service that had the port goes late',
+    [
+      ['a', asking(1)],
+      ['b', asking(2)],
+    ],
+    ['a', NONE],
+    ['put 80 2'],
+    ['put 80 2'],
+  ],
+]
+for (const [name, before, step, changes, all] of CASES) {
+  test(`entries: ${name}`, () => {
+    const entries = new Entries()
+    for (const earlier of before) entries.set(...earlier)
+    entries.takeChanges()
+    entries.set(...step)
+    assert.deepEqual([entries.takeChanges().map(brief), entries.all().map(brief)], [changes, all])
+  })
+}
+
+test('a record is as drawn', () => {
+  const record = encodePut({ ip: ADDRESS, port: 443, ask: [ip('10.0.0.2')] })
+  assert.equal(record.toString('hex'), `020401bb${'c0000201'.padEnd(32, '0')}${'0a000002'.padEnd(96, '0')}`)
+})
+
+test('a node of another family, or a fourth one, is a bug of the plan', () => {
+  assert.throws(() => encodePut({ ip: ADDRESS, port: 80, ask: [ip('fd00::1')] }), RangeError)
+  assert.throws(() => encodePut({ ip: ADDRESS, port: 80, ask: [ADDRESS, ADDRESS, ADDRESS, ADDRESS] }), RangeError)
+})
+
+test('a report is as drawn; a short one, or one of another version, is none', () => {
+  const bytes = Buffer.from(`0100000200000003${['4', '5', '6', '7'].map((n) => n.padStart(16, '0')).join('')}`, 'hex')
+  const counters = { found: 4, passed: 5, limited: 6, blocked: 7 }
+  assert.deepEqual(decodeReport(bytes), { errno: 2, done: 3, counters })
+  assert.equal(decodeReport(bytes.subarray(0, 39)), undefined)
+  assert.equal(decodeReport(bytes.fill(2, 0, 1)), undefined)
+})

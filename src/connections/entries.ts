@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+import { type ConnectionList, encodeDelete, encodePut, entryKey } from './codec.ts'
+
+/**
+ * The lists of all Services as records, and what has changed in them. Several Services may name the same entry: they
+ * share an address, or one takes it from the other. The entry stays until the last of them gives it up.
+ */
+export class Entries {
+  /** Service → its records, as latin1: a string needs less memory than a Buffer. */
+  readonly #lists = new Map<string, readonly string[]>()
+  /** Entry → the records that Services have for it. The last one counts. */
+  readonly #records = new Map<string, string[]>()
+  readonly #changes = new Map<string, Buffer>()
+
+  /** Replaces the list of a Service. Returns whether the list differs from the one before. */
+  set(service: string, { finds, rejects }: ConnectionList): boolean {
+    const puts = [...finds, ...rejects.map((ip) => ({ ip, port: 0, ask: [] }))].map(encodePut)
+    const records = puts.map((put) => put.toString('latin1'))
+    const before = this.#lists.get(service) ?? []
+    if (before.length === records.length && before.every((record, index) => record === records[index])) return false
+    if (records.length === 0) this.#lists.delete(service)
+    else this.#lists.set(service, records)
+    for (const record of before) this.#change(record, (all) => all.toSpliced(all.indexOf(record), 1))
+    for (const record of records) this.#change(record, (all) => [...all, record])
+    return true
+  }
+
+  /** Returns a `put` or `delete` for each entry that was touched since the last call, and forgets them. */
+  takeChanges(): Buffer[] {
+    const changes = [...this.#changes.values()]
+    this.#changes.clear()
+    return changes
+  }
+
+  /** Returns a `put` for each entry. */
+  all(): Buffer[] {
+    return [...this.#records.values()].map((records) => Buffer.from(records.at(-1) ?? '', 'latin1'))
+  }
+
+  #change(record: string, change: (all: readonly string[]) => string[]): void {
+    const put = Buffer.from(record, 'latin1')
+    const key = entryKey(put)
+    const all = change(this.#records.get(key) ?? [])
+    const last = all.at(-1)
+    if (last === undefined) this.#records.delete(key)
+    else this.#records.set(key, all)
+    this.#changes.set(key, last === undefined ? encodeDelete(put) : Buffer.from(last, 'latin1'))
+  }
+}
