@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Compared with ajv, an independent reading of the same schemas: same fields, same order, for any schema and value. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Ajv, type ErrorObject } from 'ajv'
 import * as fc from 'fast-check'
+import { fieldText } from '../lib/problem.ts'
 import { CRD_SCHEMAS } from './crd-schemas.generated.ts'
 import { mismatches } from './mismatches.ts'
 import { OBJECT_META } from './object-meta.ts'
-import { fieldText } from './schema-problems.ts'
 import type { Structural } from './structural.ts'
 
 const oracle = new Ajv({

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** For every field of every kind and version: an error is reported at that field and nowhere else. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { KubeObject } from '../lib/object.ts'
+import { fieldText } from '../lib/problem.ts'
 import { isRecord } from '../lib/unchecked.ts'
 import { CRD_SCHEMAS } from './crd-schemas.generated.ts'
 import { validateStructure } from './schema.ts'
-import { fieldText } from './schema-problems.ts'
 import { type FieldPath, type Structural } from './structural.ts'
 
 const TEXT: Readonly<Record<string, string>> = { 'date-time': '2026-01-31T12:00:00Z' }

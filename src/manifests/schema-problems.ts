@@ -1,21 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import { nearest } from '../lib/nearest.ts'
 import type { ObjectRef, Problem } from '../lib/problem.ts'
+import { fieldText } from '../lib/problem.ts'
 import type { Mismatch } from './mismatches.ts'
 import { advice, expected, found } from './schema-words.ts'
 import type { FieldPath, UnknownField } from './structural.ts'
 
 /** How many problems of one kind are listed. The last one then gives the number of the others. */
 const LISTED = 100
-
-/** The path as a user would write it, as in `spec.addresses[1]` and `matchLabels["example.com/zone"]`. */
-export function fieldText(path: FieldPath): string {
-  return path.reduce<string>((text, part) => {
-    if (typeof part === 'number') return `${text}[${part}]`
-    if (!/^[\w-]{1,64}$/.test(part)) return `${text}[${JSON.stringify(part.slice(0, 64))}]`
-    return text === '' ? part : `${text}.${part}`
-  }, '')
-}
 
 /** One problem for each mismatch. */
 export function schemaProblems(mismatches: readonly Mismatch[], object: ObjectRef): Problem[] {

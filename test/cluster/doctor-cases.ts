@@ -71,7 +71,7 @@ async function symptoms(code: string, isExpected: boolean, where = pod): Promise
   const end = performance.now() + PATIENCE_MS
   for (;;) {
     const { text } = await doctor('json', where)
-    const all = listAt(JSON.parse(text), 'checks').flatMap((check) => listAt(check, 'symptoms'))
+    const all = listAt(JSON.parse(text), 'findings')
     const found = all.filter((one) => textAt(one, 'code') === code)
     if (found.length > 0 === isExpected) return found
     assert.ok(performance.now() < end, `${code} is ${isExpected ? 'not ' : 'still '}found: ${text}`)
@@ -197,7 +197,7 @@ async function addSpeaker(nodeName: string): Promise<void> {
 test('traffic policy Local without local endpoints', async () => {
   await apply(client, [service('web', { externalTrafficPolicy: 'Local' }), endpointSlice('web', ['n9'])])
   const [found] = await symptoms('notOwner', true)
-  assert.equal(textAt(found, 'subject'), 'Service default/web')
+  assert.deepEqual(listAt(found, 'concerns'), ['Service default/web'])
   assert.match(textAt(found, 'message'), /no node can answer .*: n2 has no ready endpoint/)
   await client.apply(endpointSlice('web', ['n1', 'n2']))
   const labels = {
@@ -251,6 +251,9 @@ test('a certificate that somebody else renews is about to end', async () => {
 })
 
 test('nothing is left to mend: exit status 0, and all checks with their mark', async () => {
+  await symptoms('speakerMissing', true)
+  await addSpeaker('n2')
+  await symptoms('speakerMissing', false)
   let { status, text } = await doctor('table')
   // On a busy machine, the API server may not answer in time, and then the doctor says so.
   for (const end = performance.now() + PATIENCE_MS; status === 2 && performance.now() < end; await sleep(500)) {

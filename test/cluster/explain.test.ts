@@ -86,7 +86,7 @@ for (const [name, wrong, why] of STORY) {
     assert.equal(status, 1)
     const { remedy } = JSON.parse((await run(SCRIPT, ...about, '-o', 'json')).out)
     for (const command of remedy.commands) {
-      assert.ok(out.includes(command))
+      assert.ok(out.replaceAll(/\\\n|\s/g, '').includes(command.replaceAll(/\s/g, '')))
       assert.deepEqual((await run('sh', '-c', command)).err, '')
     }
     assert.deepEqual([await addressOf(server, wrong.metadata.name)], remedy.addresses)

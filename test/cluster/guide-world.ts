@@ -3,6 +3,7 @@
  * A cluster in which the guides' blocks are tried: a real API server, the installation as `kubectl apply -f` makes it, a
  * controller with the rights of its service account and its webhooks on, and kubectl as a user has it.
  */
+
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { copyFileSync, writeFileSync } from 'node:fs'
@@ -15,8 +16,8 @@ import { createNode } from '../../lab/cluster/objects.ts'
 import { observed, observedAll } from '../../lab/cluster/observe.ts'
 import { ClusterProgram } from '../../lab/cluster/program.ts'
 import { scratchDirectory } from '../../lab/cluster/scratch.ts'
-import type { StatusDocument } from '../../src/programs/controller/questions/status-document.ts'
-import { sentenceOf } from '../../src/programs/daemon/problem-log.ts'
+import type { StatusDocument } from '../../src/advice/status-document.ts'
+import { sentenceOf } from '../../src/lib/problem.ts'
 import { askLocal } from '../../src/programs/listeners/ask-local.ts'
 import { eventually } from '../interop/bgp-scene.ts'
 import { ip, makeWire } from '../lab/wire-namespace.ts'

@@ -3,6 +3,9 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { DOCTOR_CODES, OTHER_LOAD_BALANCER } from '../../src/advice/codes.ts'
+import { NODE_CODES } from '../../src/advice/node-codes.ts'
+import { CHECK_CODES } from '../../src/advice/warnings/codes.ts'
 import { GLOBAL_SERVICE_CODES } from '../../src/fleet/parse-global-service.ts'
 import { MEMBER_CODES } from '../../src/fleet/problems.ts'
 import { SERVICE_CODES } from '../../src/fleet/service-problems.ts'
@@ -13,12 +16,8 @@ import { SCHEMA_CODES } from '../../src/manifests/schema.ts'
 import { MODEL_CODES } from '../../src/model/codes.ts'
 import { SILENCE_REASONS } from '../../src/plan/silence.ts'
 import { UNANNOUNCED_REASONS } from '../../src/plan/unannounced.ts'
-import { DOCTOR_CODES } from '../../src/programs/controller/doctor/codes.ts'
-import { OTHER_LOAD_BALANCER } from '../../src/programs/controller/rivals.ts'
 import { WEBHOOK_CODES } from '../../src/programs/controller/webhooks/codes.ts'
-import { NODE_CODES } from '../../src/programs/daemon/node-codes.ts'
 import { HELD_BACK } from '../../src/programs/daemon/problem-log.ts'
-import { CHECK_CODES } from '../../src/programs/warnings/codes.ts'
 import { files, read } from './tree.ts'
 
 const PAGE = read('docs/errors.md')

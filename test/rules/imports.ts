@@ -15,18 +15,18 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   plan: ['model', 'lib'],
   ipam: ['model', 'lib'],
   fleet: ['model', 'lib'],
+  advice: ['plan', 'ipam', 'fleet', 'model', 'lib'],
   ...Object.fromEntries(SHELLS.map((shell) => [shell, ['lib']])),
-  programs: ['plan', 'ipam', 'fleet', 'model', 'lib', ...SHELLS],
+  programs: ['advice', 'plan', 'ipam', 'fleet', 'model', 'lib', ...SHELLS],
   'main.ts': ['programs', 'lib'],
 }
 
 /** Folder of src/programs/ → those of it that it may import: what two daemons share is in daemon/. */
 const PROGRAM_MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   flags: [],
-  warnings: [],
   listeners: ['flags'],
   daemon: ['flags', 'listeners'],
-  controller: ['daemon', 'flags', 'listeners', 'warnings'],
+  controller: ['daemon', 'flags', 'listeners'],
   speaker: ['daemon', 'flags', 'listeners'],
   fleet: ['daemon', 'flags', 'listeners'],
 }

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parseAllDocuments } from 'yaml'
-import { TORN_CODES } from '../../src/programs/daemon/node-codes.ts'
+import { TORN_CODES } from '../../src/advice/node-codes.ts'
 import { files, read } from './tree.ts'
 
 type Rule = Readonly<{

@@ -2,11 +2,11 @@
 /** Whole speakers ask their link who answers for each address. In simulated time. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { LookReport } from '../../src/advice/look-report.ts'
 import { decode } from '../../src/l2/arp.ts'
 import { formatIp } from '../../src/lib/ip.ts'
 import { createLog } from '../../src/lib/log.ts'
 import type { EventWrite } from '../../src/lib/object.ts'
-import type { LookReport } from '../../src/programs/daemon/look-report.ts'
 import { openLook } from '../../src/programs/speaker/look/open-look.ts'
 import { openStations } from '../../src/programs/speaker/look/open-stations.ts'
 import type { SecondLook } from '../../src/programs/speaker/look/second-look.ts'

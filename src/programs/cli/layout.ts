@@ -13,7 +13,7 @@ export type Layout = Readonly<{
 
 const FORMATS = { title: 'bold', bad: 'red', good: 'green' } as const
 /** For output that is no terminal, and says no width. */
-const WIDTH = 100
+const WIDTH = 80
 
 /**
  * The layout for standard output, with colours if it is a terminal and NO_COLOR is not set. `columns` is the width of a

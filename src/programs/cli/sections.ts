@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The screen of `status` and `fleet status`: sections with trouble first, and one line for each section without. */
+/** The screen of `fleet status`, and the titles of `status`: sections with trouble first, and one line for each section without. */
 import { printable } from '../daemon/text-table.ts'
 import { EXIT, type Printout } from './exit.ts'
 import { type Layout, wrapped } from './layout.ts'
@@ -14,8 +14,6 @@ export type ScreenSection = Readonly<{
 export type Item = Readonly<{
   head: string
   sentences: readonly string[]
-  /** Stays in one line, so that it can be copied. */
-  command?: string
 }>
 
 /** Most items of a section, so that all of it stays on one screen. */
@@ -28,10 +26,9 @@ export function screenWith(headline: string, sections: readonly ScreenSection[],
   const texts = sorted.map(({ title, summary, items, rest = [] }) => {
     const shown = items
       .slice(0, MOST_ITEMS)
-      .flatMap(({ head, sentences, command }) => [
+      .flatMap(({ head, sentences }) => [
         paint('bad', `  ${printable(head)}`),
         ...sentences.flatMap((sentence) => wrapped(printable(sentence), { width, indent: 6 })),
-        ...(command === undefined ? [] : [`      ${printable(command)}`]),
       ])
     const left = items.length - MOST_ITEMS
     const more = left > 0 ? [`  and ${left} more: -o json has all`] : []
@@ -46,6 +43,12 @@ export function screenWith(headline: string, sections: readonly ScreenSection[],
     text: `${[headline, '', ...texts.flat()].join('\n')}\n`,
     status: sections.some(({ items }) => items.length > 0) ? EXIT.refused : EXIT.fine,
   }
+}
+
+/** The title of a section, and its summary, which continues below itself if it is long. */
+export function titleLine(title: string, summary: string, { width, paint }: Layout): string {
+  const lines = wrapped(summary, { width, indent: TITLE_WIDTH + 2 })
+  return `${paint('title', title.padEnd(TITLE_WIDTH))}  ${lines.join('\n').trimStart()}`.trimEnd()
 }
 
 /** `1 warning`, `2 warnings`. */

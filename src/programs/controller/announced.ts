@@ -4,13 +4,14 @@
  * address for ten seconds; True when a node does so again. A Service that was always announced has no such condition
  * and costs no write. Only the leader writes it, based on the status objects of the speakers.
  */
+import type { AnnouncedBy } from '../../advice/status-document.ts'
 import { type Clock, sleep, type Timer } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import { supervise } from '../../lib/supervise.ts'
 import { WorkQueue } from '../../lib/workqueue.ts'
 import { isIntended, type Unannounced } from '../../plan/unannounced.ts'
 import { CONDITIONS_PER_SECOND, MOST_REPORTS, WRITES_PER_SECOND } from '../daemon/status-budget.ts'
-import type { AnnouncedBy, AnnouncementWatch, AnnouncerHooks, SessionsDown } from './announcers.ts'
+import type { AnnouncementWatch, AnnouncerHooks, SessionsDown } from './announcers.ts'
 import type { Condition } from './holding.ts'
 import type { SessionCount } from './sessions.ts'
 

@@ -5,6 +5,7 @@
  * unless its node is lost, or none of these BGPPeers has a session with the node. That is decided for all objects of a
  * group at once (speaker-statuses.ts), so a session that goes down touches each Service once.
  */
+import type { AnnouncedBy } from '../../advice/status-document.ts'
 import type { KubeApi } from '../../kube/api.ts'
 import { Follower } from '../../kube/follower.ts'
 import type { Knowledge } from '../../kube/known.ts'
@@ -32,9 +33,6 @@ export type SessionsDown = Readonly<{
   /** Those that could carry the routes of the Service, if nobody announces it for lack of them. */
   ofService: readonly SessionDown[]
 }>
-
-/** A speaker that says that it announces a Service, by its node. */
-export type AnnouncedBy = Readonly<{ node: string; protocol: 'layer2' | 'bgp' }>
 
 /** A running watch on the status objects, until `stop`. */
 export type AnnouncementWatch = Pick<Announcers, 'has' | 'sessionsDown' | 'sessionCounts' | 'all' | 'speaks' | 'lost'> &

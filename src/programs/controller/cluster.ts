@@ -17,9 +17,8 @@ import { type Duties, Replica } from '../daemon/replica.ts'
 import type { ControllerFlags } from '../flags/daemon-flags.ts'
 import { watchAnnouncements } from './announcers.ts'
 import { BarredSpeakers } from './barred-speakers.ts'
-import type { Controller, ControllerOptions, ControllerView, StatusReaders } from './controller.ts'
+import type { Controller, ControllerOptions, StatusReaders } from './controller.ts'
 import { diagnose } from './diagnose.ts'
-import type { DoctorDocument } from './doctor/doctor.ts'
 import { Keeper } from './keeper.ts'
 import { keepSecrets } from './lasting-secrets.ts'
 import { warnOfOldKinds } from './old-kinds.ts'
@@ -45,8 +44,6 @@ export type ControllerEnvironment = Pick<
     /** Identity of the leader, if known; null where there is no election. */
     leader(): string | null
     cluster: ClusterReader
-    /** Finds what is wrong in the cluster. */
-    doctor?: (view: ControllerView, certificateEndMs: number | null) => Promise<DoctorDocument>
     /** Makes the controller one of several replicas, of which one leads. The API client stays open after its stop. */
     join?: (controller: Controller) => Startable
   }>
@@ -92,15 +89,9 @@ export async function openCluster(flags: ControllerFlags, log: Log): Promise<Con
       diagnose(service, { api, speakers, barred, sessions, world: worldOf(model, null) }),
   }
   const readers = { installation, announcements, findWriter: (service: KubeObject) => findWriter(api, service) }
-  const cluster = clusterReader({ ...place, speakers })
-  const doctor = async (view: ControllerView, certificateEndMs: number | null) => {
-    const { consultDoctor } = await import('./doctor/doctor.ts')
-    const secretName = flags['disable-cert-rotation'] ? '' : flags['webhook-secret']
-    const webhooks = flags['webhook-mode'] === 'disabled' ? null : { secretName, certificateEndMs }
-    return await consultDoctor(view, { ...place, barred, webhooks, cluster })
-  }
+  const cluster = clusterReader({ ...place, speakers, barred, hasWebhooks: flags['webhook-mode'] !== 'disabled' })
   const leader = () => replica.leader
-  return { api, namespace, source: passwords, sink, keeper, ...readers, leader, cluster, doctor, join }
+  return { api, namespace, source: passwords, sink, keeper, ...readers, leader, cluster, join }
 }
 
 type Led = OpenApi &

@@ -6,6 +6,7 @@
  * keep the objects in memory; the leader decides and writes (term.ts).
  */
 
+import type { AnnouncedBy } from '../../advice/status-document.ts'
 import type { PoolCounters } from '../../ipam/ledger.ts'
 import type { TakenAddresses } from '../../ipam/taken.ts'
 import type { Clock } from '../../lib/clock.ts'
@@ -24,7 +25,7 @@ import type { Installation } from '../daemon/installation.ts'
 import { ProblemLog } from '../daemon/problem-log.ts'
 import { Allocations } from './allocations.ts'
 import { AnnouncedConditions } from './announced.ts'
-import type { AnnouncedBy, AnnouncementWatch, AnnouncerHooks, SessionsDown } from './announcers.ts'
+import type { AnnouncementWatch, AnnouncerHooks, SessionsDown } from './announcers.ts'
 import { unlessHeldBack } from './diagnose.ts'
 import type { Keeper } from './keeper.ts'
 import { KnownNetworks } from './known-networks.ts'

@@ -1,4 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
+
+import { withCure } from '../../advice/cures.ts'
 import type { KubeApi } from '../../kube/api.ts'
 import { ENDPOINT_SLICES, pathOf } from '../../kube/resource.ts'
 import { fieldAt, listAt } from '../../lib/unchecked.ts'
@@ -6,7 +8,6 @@ import { type Endpoint, parseEndpointSlice } from '../../model/endpoint.ts'
 import type { Model } from '../../model/model.ts'
 import type { Service } from '../../model/service.ts'
 import { join, list } from '../../model/wording.ts'
-import { withCure } from '../../plan/cures.ts'
 import { holdingOf } from '../../plan/eligibility.ts'
 import { noSession, type Unannounced, whyUnadvertised, whyUnannounced, whyUnheard } from '../../plan/unannounced.ts'
 import type { World } from '../../plan/world.ts'

@@ -3,6 +3,7 @@
  * The documents of a running controller under /api/v1/: its state, the writes that are pending, and the answers for
  * people (questions/).
  */
+
 import type { Clock } from '../../lib/clock.ts'
 import { jsonInteger } from '../../lib/json-integer.ts'
 import type { Fields } from '../../lib/unchecked.ts'
@@ -10,27 +11,18 @@ import { VERSION } from '../../lib/version.ts'
 import type { Documents } from '../listeners/documents.ts'
 import type { History } from '../listeners/history.ts'
 import type { ControllerView } from './controller.ts'
-import type { DoctorDocument } from './doctor/doctor.ts'
 import type { Holding } from './holding.ts'
 import { plannedRoutes } from './planned-routes.ts'
-import type { ClusterReader } from './questions/cluster-reader.ts'
+import { NO_CLUSTER } from './questions/cluster-reader.ts'
 import { explain } from './questions/explain.ts'
-import { statusOf } from './questions/status.ts'
+import { doctorOf, type StatusSources, statusOf } from './questions/status.ts'
 
-export type ControllerDocumentSources = Readonly<{
-  view: ControllerView
-  history: History
-  /** Identity of the leader, if known; null if there is none or no election (files). */
-  leader(): string | null
-  cluster: ClusterReader
-  /** Undefined without Kubernetes. */
-  doctor?: (() => Promise<DoctorDocument>) | undefined
-  clock: Pick<Clock, 'wallMs'>
-}>
+export type ControllerDocumentSources = Omit<StatusSources, 'nowMs'> &
+  Readonly<{ history: History; clock: Pick<Clock, 'wallMs'> }>
 
 /** Returns all documents that a speaker has, too. `peers` contains the planned routes, and `members` is empty. */
 export function controllerDocuments(sources: ControllerDocumentSources): Documents {
-  const { view, history, leader, cluster, doctor, clock } = sources
+  const { view, history, leader, cluster, clock } = sources
   const { configuration } = view
   return {
     state: () => ({
@@ -53,10 +45,10 @@ export function controllerDocuments(sources: ControllerDocumentSources): Documen
     },
     moves: async () => ({ at: new Date(clock.wallMs()).toISOString(), version: VERSION, moves: await cluster.moves() }),
     status: async () => {
-      const status = await statusOf({ view, cluster, leader, nowMs: clock.wallMs() })
+      const status = await statusOf({ ...sources, nowMs: clock.wallMs() })
       return { ...status, services: status.services.values() } // thousands, which are sent one by one
     },
-    ...(doctor && { doctor }),
+    ...(cluster !== NO_CLUSTER && { doctor: () => doctorOf({ ...sources, nowMs: clock.wallMs() }) }),
   }
 }
 

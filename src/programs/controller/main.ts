@@ -55,7 +55,7 @@ async function openController(
   daemon: DaemonBase,
 ): Promise<Readonly<{ controller: Controller; webhooks: Webhooks | null }>> {
   const { log, metrics, history, shown } = daemon
-  const { api, leader, cluster, doctor } = environment
+  const { api, leader, cluster } = environment
   const common = { log, clock, classes: flags['lb-class'] }
   const controller = new Controller({ ...environment, ...common, fillDefaults: api === null, standby: api !== null })
   const { view } = controller
@@ -63,8 +63,11 @@ async function openController(
   registerServiceMetrics(metrics, view)
   registerClientMetrics(metrics, view)
   let webhooks: Webhooks | null = null
-  const examine = doctor && (() => doctor(view, webhooks?.expiresAtMs() ?? null))
-  const documents = controllerDocuments({ view, history, leader, cluster, doctor: examine, clock })
+  const certificate = () => {
+    const endMs = webhooks?.expiresAtMs() ?? null
+    return endMs === null ? null : { endMs, secret: flags['disable-cert-rotation'] ? '' : flags['webhook-secret'] }
+  }
+  const documents = controllerDocuments({ view, history, leader, cluster, certificate, clock })
   Object.assign(shown, { documents, api })
   const known = {
     losses: (change: ObjectChange) => lossesBy(change, runningIn(view)),

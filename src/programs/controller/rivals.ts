@@ -4,6 +4,7 @@
  * would correct the other for ever. So after the third correction of ours, a Service is left to the other program, and
  * tried again now and then: when that program is turned off, nothing in the cluster says so.
  */
+import { OTHER_LOAD_BALANCER } from '../../advice/codes.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import { Fault } from '../../lib/fault.ts'
 import type { Log } from '../../lib/log.ts'
@@ -13,8 +14,6 @@ import { supervise } from '../../lib/supervise.ts'
 import type { Condition } from './holding.ts'
 import { cureFor } from './other-writer.ts'
 
-/** Reason of the condition metallb.io/AddressAssigned of a Service that is left to another program. */
-export const OTHER_LOAD_BALANCER = 'otherLoadBalancer'
 /** Corrections by somebody else after which a Service is left alone, each within CALM_MS of the one before. */
 const MOST_CHANGES = 3
 /** Another load balancer answers us soon. Somebody who writes a status by hand now and then is none. */

@@ -4,6 +4,8 @@
  * since 0.15. While nodes are switched from older versions, a Service without status objects may still be announced.
  * Speakers with a ConfigurationState `speaker-<node>` (ours, and MetalLB's since 0.15.3) write the status objects.
  */
+
+import { CONDITION_PREFIX, type NodeCode, TORN_CODES } from '../../advice/node-codes.ts'
 import type { KubeApi } from '../../kube/api.ts'
 import { listAll } from '../../kube/list.ts'
 import { CONFIGURATION_STATES, PODS, pathOf, type Resource } from '../../kube/resource.ts'
@@ -12,12 +14,12 @@ import type { Clock } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import { fieldAt, listAt, textAt } from '../../lib/unchecked.ts'
 import { type MissingInterface, readMissingInterface } from '../daemon/missing-interface.ts'
-import { CONDITION_PREFIX, type NodeCode, TORN_CODES } from '../daemon/node-codes.ts'
 import { isSpeakerPod } from '../daemon/speaker-pods.ts'
 
 /** All calls within this time share one answer: thousands of Services can become silent at once. */
 const FRESH_MS = 10_000
 const SPEAKER = 'speaker'
+const RUNNING = 'Running'
 const DRAIN_ON_CORDON = '--drain-on-cordon'
 
 export type SpeakerSurveyOptions = Readonly<{ api: KubeApi; namespace: string; clock: Clock; log: Log }>
@@ -42,6 +44,7 @@ export type RunningSpeakers = ReadonlyMap<string, Readonly<{ drainsOnCordon: boo
 
 type Survey = Readonly<{
   running: RunningSpeakers
+  stalled: ReadonlyMap<string, string>
   mute: readonly string[]
   interfaces: ReadonlyMap<string, MissingInterface>
 }>
@@ -72,6 +75,11 @@ export class SpeakerSurvey {
     return (await this.#survey()).running
   }
 
+  /** By node without a running speaker, the state of the speaker's Pod, if there is one. Throws KubeFault. */
+  async stalled(): Promise<ReadonlyMap<string, string>> {
+    return (await this.#survey()).stalled
+  }
+
   #survey(): Promise<Survey> {
     const nowMs = this.#options.clock.monotonicMs()
     if (!this.#look || nowMs - this.#lookedMs >= FRESH_MS) {
@@ -82,8 +90,13 @@ export class SpeakerSurvey {
   }
 
   async #ask(): Promise<Survey> {
+    const stalled = new Map<string, string>()
     const [pods, states] = await Promise.all([
-      this.#collect(PODS, (pod) => [speakerNode(pod), { drainsOnCordon: drainsOnCordon(pod) }]),
+      this.#collect(PODS, (pod) => {
+        const [node, state] = [isSpeakerPod(pod) ? textAt(pod, 'spec', 'nodeName') : '', stateOf(pod)]
+        if (state !== RUNNING) stalled.set(node, state)
+        return [state === RUNNING ? node : '', { drainsOnCordon: drainsOnCordon(pod) }]
+      }),
       this.#collect(CONFIGURATION_STATES, (state) => [textAt(state, 'metadata', 'name'), linkFindingsIn(state)]),
     ])
     const running: RunningSpeakers = new Map(
@@ -92,6 +105,7 @@ export class SpeakerSurvey {
         return [node, links ? { ...pod, links } : pod]
       }),
     )
+    for (const node of ['', ...running.keys()]) stalled.delete(node)
     const mute = [...running.keys()].filter((node) => !states.has(`${SPEAKER}-${node}`)).toSorted()
     this.#say(mute)
     const lacking = [...states].flatMap(([name, links]) => {
@@ -99,7 +113,7 @@ export class SpeakerSurvey {
       return missing ? [[name.replace(`${SPEAKER}-`, ''), missing] as const] : []
     })
     const interfaces = new Map(lacking)
-    return { running, mute, interfaces }
+    return { running, stalled, mute, interfaces }
   }
 
   /** Returns what `read` finds in the objects of our namespace, by a name, without keeping the objects. */
@@ -142,14 +156,14 @@ function linkFindingsIn(state: unknown): LinkFindings | null {
   return found.length === 0 ? null : Object.fromEntries(found)
 }
 
-/** Returns the node of a running speaker Pod, or '' for any other Pod. */
-function speakerNode(pod: unknown): string {
-  const isDown = listAt(pod, 'status', 'containerStatuses').some(
-    (one) => textAt(one, 'name') === SPEAKER && fieldAt(one, 'state', 'running') === undefined,
-  )
-  return isSpeakerPod(pod) && !isDown && textAt(pod, 'status', 'phase') === 'Running'
-    ? textAt(pod, 'spec', 'nodeName')
-    : ''
+/** The state of a speaker's Pod in one word, as kubectl shows it. A node in wrong hands may write anything there. */
+function stateOf(pod: unknown): string {
+  const own = listAt(pod, 'status', 'containerStatuses').find((one) => textAt(one, 'name') === SPEAKER)
+  const isDown = own !== undefined && fieldAt(own, 'state', 'running') === undefined
+  const phase = textAt(pod, 'status', 'phase')
+  if (!isDown && phase === RUNNING) return RUNNING
+  const words = [textAt(own, 'state', 'waiting', 'reason'), textAt(own, 'state', 'terminated', 'reason'), phase]
+  return words.find((word) => word !== RUNNING && /^[A-Za-z]{1,40}$/.test(word)) ?? 'Pending'
 }
 
 function drainsOnCordon(pod: unknown): boolean {

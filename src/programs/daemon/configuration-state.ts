@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import { isDeepStrictEqual } from 'node:util'
+import { type Finding, sentenceFor } from '../../advice/finding.ts'
+import { CONDITION_PREFIX } from '../../advice/node-codes.ts'
 import { type Fields, fieldsOf, listAt } from '../../lib/unchecked.ts'
-import { type Finding, sentenceFor } from './finding.ts'
-import { CONDITION_PREFIX } from './node-codes.ts'
 
 /**
  * `type` of the condition; `summary` of the errors, '' without errors; `findings` about the node, one of each code;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { Log } from '../../lib/log.ts'
 import type { LogFields } from '../../lib/log-fields.ts'
-import type { Problem } from '../../lib/problem.ts'
+import { fileLineOf, type Problem, sentenceOf } from '../../lib/problem.ts'
 
 /** Code of the warning that says which part of the configuration an error holds back. */
 export const HELD_BACK = 'heldBack'
@@ -54,14 +54,6 @@ function aboutOf(problem: Problem): LogFields {
   return { code, ...(object && { object }), ...(field && { field }), ...(file && { file }), ...(line && { line }) }
 }
 
-/** One line for a person: the object and its field, or the file and line, and what is wrong. */
-export function sentenceOf(problem: Problem): string {
-  const { object, field, message } = problem
-  const words = object.kind === '' ? [placeOf(problem)] : [object.kind, object.name, field]
-  const place = words.filter((word) => word !== '').join(' ')
-  return place === '' ? message : `${place}: ${message}`
-}
-
 /** The first error by kind and name, so that the order of the list does not matter; '' without errors. */
 export function firstErrorOf(problems: readonly Problem[]): string {
   const errors = problems.filter(({ severity }) => severity === 'error')
@@ -89,9 +81,5 @@ function fingerprint(problem: Problem): string {
 
 /** Identifies the problem of an object by the object, wherever it is stored, and the problem of a file by its place. */
 function placeAndCode(problem: Problem): string {
-  return `${nameOf(problem) || placeOf(problem)} ${problem.field} ${problem.code}`
-}
-
-function placeOf({ file = '', line }: Problem): string {
-  return line === undefined ? file : `${file}:${line}`
+  return `${nameOf(problem) || fileLineOf(problem)} ${problem.field} ${problem.code}`
 }

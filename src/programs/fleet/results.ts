@@ -3,6 +3,7 @@
  * Writes what was decided: the status of the GlobalService, and two annotations of its Service. Only what has changed is
  * written, and new reasons alone less often: a failed probe may have another one each time.
  */
+
 import { isDeepStrictEqual } from 'node:util'
 import type { FleetOutcome } from '../../fleet/outcome.ts'
 import { type MemberProblem, worstOf } from '../../fleet/problems.ts'
@@ -12,9 +13,9 @@ import type { Clock, Timer } from '../../lib/clock.ts'
 import { formatIp } from '../../lib/ip.ts'
 import { type KubeObject, refOf, type StatusWrite } from '../../lib/object.ts'
 import type { Problem } from '../../lib/problem.ts'
+import { sentenceOf } from '../../lib/problem.ts'
 import { type Fields, fieldsOf, isRecord, listAt, textAt } from '../../lib/unchecked.ts'
 import { FLEET_ADDRESS, FLEET_PERMITS, FLEET_RANK, fleetRankText, fleetRouteOf } from '../../model/fleet.ts'
-import { sentenceOf } from '../daemon/problem-log.ts'
 
 export type ResultsOptions = Readonly<{
   writer: Readonly<{ status(write: StatusWrite): void }>

@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The panel about what is selected: the document `explain`, or the whole cluster. */
-import type { ExplainDocument, ExplainStep, Fact } from '../controller/questions/explain-document.ts'
-import { lookText, type ServiceRow, type StatusDocument } from '../controller/questions/status-document.ts'
+
+import type { ExplainDocument, ExplainStep, Fact } from '../../advice/explain-document.ts'
+import { type Finding, headOf } from '../../advice/finding.ts'
+import { lookText, type ServiceRow, type StatusDocument } from '../../advice/status-document.ts'
 import { type Child, element, faint } from './elements.ts'
 import { timeText } from './move-list.ts'
 import { serviceList } from './service-list.ts'
 import { count } from './service-words.ts'
 
+const MOST_FINDINGS = 50
 const MARKS = { good: '✓', bad: '✕', plain: '·' } as const
 
 /** Why something is as it is, and what would help. */
@@ -17,6 +20,7 @@ export function explanation(document: ExplainDocument): readonly Child[] {
   return [
     element('p', { class: isTrouble ? 'verdict bad' : 'verdict' }, capital(answer), '.'),
     ...(facts.length > 0 ? [faint(facts.join(', '))] : []),
+    ...findingText(document.findings.filter((finding) => finding.code !== code)),
     ...(remedy
       ? [
           element('h3', {}, 'What would help'),
@@ -51,24 +55,9 @@ function stepText({ title, facts }: ExplainStep): readonly Child[] {
   return [element('h3', {}, title), element('ul', { class: 'facts' }, ...items)]
 }
 
-/** What concerns all: parts of the configuration that are held back, conflicts, and warnings. */
-export function aboutCluster({
-  heldBack,
-  warnings,
-  conflicts,
-  look,
-  globalServices,
-  configured,
-  leader,
-  version,
-}: StatusDocument): readonly Child[] {
-  const held = heldBack.flatMap(({ message, errors }) => [
-    element('p', { class: 'verdict bad' }, capital(message), '.'),
-    ...problemFacts('Errors', errors),
-  ])
-  const disputes = (conflicts ?? []).map(
-    ({ service, message }): Fact => ({ holds: false, about: service, text: message }),
-  )
+/** What concerns all: the findings, each cause once, and what is held back. */
+export function aboutCluster(status: StatusDocument): readonly Child[] {
+  const { findings, unchecked, heldBack, look, globalServices, configured, leader, version } = status
   const sharing = (globalServices ?? []).map(({ service, traffic, message }): Fact => {
     const who = traffic === '' ? 'no cluster is known to serve it' : `served by ${traffic}`
     return { holds: null, about: service, text: [who, message].filter(Boolean).join(': ') }
@@ -77,27 +66,35 @@ export function aboutCluster({
     ...(configured
       ? []
       : [element('p', { class: 'verdict bad' }, 'There are no valid pools, so no Service gets an address.')]),
-    ...held,
-    ...(disputes.length > 0 ? stepText({ title: 'Conflicts', facts: disputes }) : []),
-    ...(look
-      ? stepText({
-          title: 'Layer 2',
-          facts: [lookText(look), ...look.warnings].map((text) => ({ holds: null, about: '', text })),
-        })
-      : []),
-    ...problemFacts('Warnings', warnings),
+    ...heldBack.map(({ message }) => element('p', { class: 'verdict bad' }, capital(message), '.')),
+    ...(findings.length === 0
+      ? [element('p', { class: 'verdict' }, 'Nothing has to be mended.')]
+      : findingText(findings)),
+    ...unchecked.map((why) => faint(`Not checked: ${why}.`)),
+    ...(look ? stepText({ title: 'Layer 2', facts: [{ holds: null, about: '', text: lookText(look) }] }) : []),
     ...(sharing.length > 0 ? stepText({ title: 'Shared by clusters', facts: sharing }) : []),
     faint('Select a Service, an address, a pool, a router or a node to see why it is as it is.'),
     faint(`${leader === null ? 'No controller leads' : `${leader} leads`}; version ${version}.`),
   ]
 }
 
-function problemFacts(title: string, problems: StatusDocument['warnings']): readonly Child[] {
-  const facts = problems.map(({ severity, object, field, message, code }): Fact => {
-    const about = `${object.kind} ${object.name}${field === '' ? '' : ` ${field}`}`
-    return { holds: severity === 'error' ? false : null, about, text: `${message} (${code})` }
+function findingText(findings: readonly Finding[]): readonly Child[] {
+  const items = findings.slice(0, MOST_FINDINGS).map((finding) => {
+    const { severity, message, code, fix } = finding
+    const head = headOf(finding)
+    const words = [...(head === '' ? [] : [element('b', {}, head), element('br', {})]), `${message} (${code})`]
+    return element(
+      'li',
+      { class: 'bad' },
+      element('span', { class: 'mark' }, severity === 'error' ? MARKS.bad : '!'),
+      element('div', {}, ...words, ...(fix === '' ? [] : [element('pre', { tabindex: '0' }, fix)])),
+    )
   })
-  return facts.length === 0 ? [] : stepText({ title, facts })
+  const left = findings.length - MOST_FINDINGS
+  const more = left > 0 ? [faint(`And ${left} more.`)] : []
+  return items.length === 0
+    ? []
+    : [element('h3', {}, 'To be mended'), element('ul', { class: 'facts' }, ...items), ...more]
 }
 
 /** The Services in a part of a pool. */

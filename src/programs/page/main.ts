@@ -1,12 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The page: asks for the documents while somebody looks, and draws what has changed. */
-import type { ExplainDocument } from '../controller/questions/explain-document.ts'
-import {
-  isTrouble,
-  type MoveRow,
-  type MovesDocument,
-  type StatusDocument,
-} from '../controller/questions/status-document.ts'
+import type { ExplainDocument } from '../../advice/explain-document.ts'
+import { isTrouble, type MoveRow, type MovesDocument, type StatusDocument } from '../../advice/status-document.ts'
 import { aboutCluster, aboutRange, explanation } from './answer-text.ts'
 import { type Child, element, faint, linksTo, placeOf, redraw, shape } from './elements.ts'
 import { type MapContent, type MapLink, type MapPlace, mapOf } from './map-places.ts'
@@ -74,15 +69,15 @@ function drawAnswer(now: StatusDocument, { kind, name }: Selection): void {
   redraw(placeOf('answer-text'), [kind, name, data], content)
 }
 
-function aboutAll({ heldBack, warnings, conflicts, look: heard, leader, configured }: StatusDocument): unknown {
-  return { heldBack, warnings, conflicts, heard, leader, configured }
+function aboutAll({ findings, unchecked, heldBack, look: heard, leader, configured }: StatusDocument): unknown {
+  return { findings, unchecked, heldBack, heard, leader, configured }
 }
 
 function aboutFile(message: string | undefined): string {
   return message ? message : 'This file explains only Services with trouble. The live page explains everything.'
 }
 
-function summaryOf({ services, nodes, sessions, conflicts, heldBack }: StatusDocument): string {
+function summaryOf({ services, nodes, sessions, conflicts, heldBack, findings }: StatusDocument): string {
   const trouble = services.filter(isTrouble).length
   const down = sessions?.filter(({ state }) => state !== 'Established').length ?? 0
   return [
@@ -92,6 +87,7 @@ function summaryOf({ services, nodes, sessions, conflicts, heldBack }: StatusDoc
     ...(down > 0 ? [`${count(down, 'BGP session')} down`] : []),
     ...(conflicts && conflicts.length > 0 ? [count(conflicts.length, 'conflict')] : []),
     ...(heldBack.length > 0 ? ['configuration held back'] : []),
+    ...(findings.length > 0 ? [`${count(findings.length, 'thing')} to mend`] : []),
   ].join(' · ')
 }
 

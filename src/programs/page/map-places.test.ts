@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { NodeRow, ServiceRow, SessionRow, StatusDocument } from '../controller/questions/status-document.ts'
+import type { NodeRow, ServiceRow, SessionRow, StatusDocument } from '../../advice/status-document.ts'
 import { type MapContent, mapOf } from './map-places.ts'
 
 const node = (name: string, fields: Partial<NodeRow> = {}): NodeRow => ({

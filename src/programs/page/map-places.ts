@@ -3,12 +3,7 @@
  * What the map shows: routers, nodes and addresses as three columns, and who is connected with whom. Where there are too
  * many for a picture, those with trouble and those of the selected path stay, and the rest is one place.
  */
-import {
-  isTrouble,
-  type NodeRow,
-  type ServiceRow,
-  type StatusDocument,
-} from '../controller/questions/status-document.ts'
+import { isTrouble, type NodeRow, type ServiceRow, type StatusDocument } from '../../advice/status-document.ts'
 import { linkTo, type Selection } from './selection.ts'
 import { count, type PageTone } from './service-words.ts'
 

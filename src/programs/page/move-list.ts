@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { MoveRow, StatusDocument } from '../controller/questions/status-document.ts'
+import type { MoveRow, StatusDocument } from '../../advice/status-document.ts'
 import { type Child, element, faint, shape } from './elements.ts'
 import { linkTo, type Selection } from './selection.ts'
 import { count } from './service-words.ts'

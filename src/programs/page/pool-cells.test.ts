@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { ConflictRow, PoolRow, ServiceRow } from '../controller/questions/status-document.ts'
+import type { ConflictRow, PoolRow, ServiceRow } from '../../advice/status-document.ts'
 import { blocksOf, heldAddresses, servicesIn } from './pool-cells.ts'
 
 const row = (service: string, ip: string, state: ServiceRow['state'] = 'announced'): ServiceRow => {

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the squares of a pool stand for: an address each, or a range of them where the pool is large. */
+
+import { type ConflictRow, isTrouble, type PoolRow, type ServiceRow } from '../../advice/status-document.ts'
 import { type Family, formatIp, parseIp } from '../../lib/ip.ts'
 import { parseCidr, type Range, rangeOf } from '../../lib/prefix.ts'
-import { type ConflictRow, isTrouble, type PoolRow, type ServiceRow } from '../controller/questions/status-document.ts'
 import { linkTo } from './selection.ts'
 
 export type CellState = 'free' | 'used' | 'shared' | 'trouble' | 'conflict' | 'never'

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { PoolFill, PoolRow, StatusDocument } from '../controller/questions/status-document.ts'
+import type { PoolFill, PoolRow, StatusDocument } from '../../advice/status-document.ts'
 import { type Child, element, faint } from './elements.ts'
 import { type AddressesInUse, blocksOf, type CellState, heldAddresses, type PoolCell } from './pool-cells.ts'
 import { linkTo } from './selection.ts'

@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-import { isTrouble, type ServiceRow } from '../controller/questions/status-document.ts'
+import { isTrouble, type ServiceRow } from '../../advice/status-document.ts'
 import { type Child, element } from './elements.ts'
 import { linkTo } from './selection.ts'
 import { STATES } from './service-words.ts'
 
-/** One link for each Service. */
+/** One link for each Service. The cause of its trouble stands once, in the panel about the cluster. */
 export function serviceList(rows: readonly ServiceRow[]): readonly Child[] {
   return rows.map((row) => element('li', {}, serviceLink(row)))
 }
 
 function serviceLink(row: ServiceRow): Child {
-  const { service, state, addresses, announcers, message } = row
+  const { service, state, addresses, announcers, code } = row
   const { word, mark, tone } = STATES[state]
   const slash = service.indexOf('/') + 1
   const nodes = [...new Set(announcers?.map(({ node }) => node))]
@@ -27,6 +27,10 @@ function serviceLink(row: ServiceRow): Child {
       service.slice(slash),
     ),
     element('span', { class: 'number' }, addresses.join(' ')),
-    element('span', { class: isBad ? 'why' : 'who' }, isBad ? [word, message].filter(Boolean).join(': ') : who || word),
+    element(
+      'span',
+      { class: isBad ? 'why' : 'who' },
+      isBad ? `${word}${code === null ? '' : ` (${code})`}` : who || word,
+    ),
   )
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** How the page names the state of a Service, and which Services a search finds. */
-import type { ServiceRow, ServiceState } from '../controller/questions/status-document.ts'
+import type { ServiceRow, ServiceState } from '../../advice/status-document.ts'
 
 export type PageTone = 'bad' | 'warn' | 'quiet' | 'fine'
 

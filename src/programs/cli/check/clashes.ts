@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Services that count on us although their class is not ours, and Services that use the same address. */
+
+import { type Subject, warning } from '../../../advice/warnings/subject.ts'
 import { CLASH_CODES, Clashes } from '../../../ipam/clashes.ts'
 import { converge, withHolding } from '../../../ipam/converge.ts'
 import { Ledger } from '../../../ipam/ledger.ts'
@@ -8,9 +10,8 @@ import { hasAddress } from '../../../ipam/review.ts'
 import { whyUnserved } from '../../../ipam/unserved.ts'
 import { keyOf, keyOfObject } from '../../../lib/object.ts'
 import type { Problem } from '../../../lib/problem.ts'
-import { fieldText } from '../../../manifests/schema-problems.ts'
+import { fieldText } from '../../../lib/problem.ts'
 import type { Service } from '../../../model/service.ts'
-import { type Subject, warning } from '../../warnings/subject.ts'
 import { ledgerOf } from './requests.ts'
 
 /** The warnings that the controller would write as events, and `otherClass`. */

@@ -4,6 +4,7 @@
  * files contradict each other: two folders have the same object, or pools with the same addresses.
  */
 import { dirname, normalize } from 'node:path'
+import type { WarningCode } from '../../../advice/warnings/subject.ts'
 import { keyOfRef } from '../../../lib/object.ts'
 import type { Problem } from '../../../lib/problem.ts'
 import { isMeantForUs } from '../../../manifests/mixed.ts'
@@ -12,7 +13,6 @@ import type { ManifestFile } from '../../../manifests/read.ts'
 import { METALLB_KINDS } from '../../../manifests/schema.ts'
 import type { ModelCode } from '../../../model/codes.ts'
 import { draftModel } from '../../../model/load.ts'
-import type { WarningCode } from '../../warnings/subject.ts'
 
 type Files = readonly ManifestFile[]
 

@@ -1,5 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Collects all problems in a set of files, each once and with its place. */
+
+import { advertisementWarnings } from '../../../advice/warnings/advertisements.ts'
+import { clusterNetworksIn } from '../../../advice/warnings/overlaps.ts'
+import { poolWarnings } from '../../../advice/warnings/pools.ts'
+import { selectorWarnings } from '../../../advice/warnings/selectors.ts'
+import type { CheckRule, ClusterNetwork, Subject } from '../../../advice/warnings/subject.ts'
 import { takenAddresses } from '../../../ipam/taken.ts'
 import { type KubeObject, keyOfRef } from '../../../lib/object.ts'
 import type { Problem } from '../../../lib/problem.ts'
@@ -8,11 +14,6 @@ import { comparePaths } from '../../../manifests/files.ts'
 import type { ManifestObjects } from '../../../manifests/objects.ts'
 import { draftModel } from '../../../model/load.ts'
 import { handles, parseService, type Service } from '../../../model/service.ts'
-import { advertisementWarnings } from '../../warnings/advertisements.ts'
-import { clusterNetworksIn } from '../../warnings/overlaps.ts'
-import { poolWarnings } from '../../warnings/pools.ts'
-import { selectorWarnings } from '../../warnings/selectors.ts'
-import type { CheckRule, ClusterNetwork, Subject } from '../../warnings/subject.ts'
 import { globalServicesIn, withFleetAddress } from '../global-services.ts'
 import { passedOverIn, seemsMissing } from '../passed-over.ts'
 import { clashWarnings } from './clashes.ts'

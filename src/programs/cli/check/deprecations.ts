@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Deprecated forms that still work, the old configuration, which does not, and annotations that never did. */
+
+import { metallbObjects, type Subject, warning } from '../../../advice/warnings/subject.ts'
 import type { Problem } from '../../../lib/problem.ts'
+import { fieldText } from '../../../lib/problem.ts'
 import { textAt } from '../../../lib/unchecked.ts'
-import { fieldText } from '../../../manifests/schema-problems.ts'
 import { isDeprecated, LEGACY_PREFIX, PREFIX, unknownAnnotations } from '../../../model/annotations.ts'
 import { quote } from '../../../model/wording.ts'
-import { metallbObjects, type Subject, warning } from '../../warnings/subject.ts'
 
 const OLD_PEER = 'metallb.io/v1beta1'
 const NEW_PEER = 'metallb.io/v1beta2'

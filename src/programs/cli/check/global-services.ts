@@ -3,6 +3,8 @@
  * GlobalServices with an address that this cluster would not announce, and pools that clusters share by mistake. Says
  * nothing if the files have no pools.
  */
+
+import { metallbObjects, type Subject, type WarningWords, warning } from '../../../advice/warnings/subject.ts'
 import type { GlobalService } from '../../../fleet/global-service.ts'
 import { type MemberProblem, ownProblem } from '../../../fleet/problems.ts'
 import { formatIp, type Ip } from '../../../lib/ip.ts'
@@ -11,7 +13,6 @@ import type { Problem } from '../../../lib/problem.ts'
 import { textAt } from '../../../lib/unchecked.ts'
 import { SHARED } from '../../../model/fleet.ts'
 import type { IPAddressPoolSpec } from '../../../model/resources.generated.ts'
-import { metallbObjects, type Subject, type WarningWords, warning } from '../../warnings/subject.ts'
 import { globalServicesIn } from '../global-services.ts'
 
 /** Warnings about shared pools, then about GlobalServices, each in the order of the files. */

@@ -11,7 +11,7 @@ import { parseService } from '../../../model/service.ts'
 import { askFor, listLive } from '../../controller/webhooks/admit.ts'
 import { lossesBy } from '../../controller/webhooks/losses.ts'
 import { openApi } from '../../daemon/open-api.ts'
-import { warning } from '../../warnings/subject.ts'
+import { warning } from '../../../advice/warnings/subject.ts'
 import { type CollectOptions, collectProblems } from './collect.ts'
 
 export type LiveObjects = Readonly<{ objects: readonly KubeObject[]; namespace: string }>

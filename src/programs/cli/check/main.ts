@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `metallb check PATH…`: reports all problems in these files at once. */
+import type { CheckCode } from '../../../advice/warnings/codes.ts'
+import type { ClusterNetwork } from '../../../advice/warnings/subject.ts'
 import { parseCidr, rangeOf } from '../../../lib/prefix.ts'
 import { generalProblem, type Problem } from '../../../lib/problem.ts'
 import { OTHER_DOCUMENTS } from '../../../manifests/mixed.ts'
 import { gather, type ManifestObjects } from '../../../manifests/objects.ts'
 import { METALLB_KINDS } from '../../../manifests/schema.ts'
-import type { CheckCode } from '../../warnings/codes.ts'
-import type { ClusterNetwork } from '../../warnings/subject.ts'
 import { EXIT, type Printout, usage } from '../exit.ts'
 import { readFiles, USUAL_NAMESPACE } from '../paths.ts'
 import { clustersIn, PERHAPS_ELSEWHERE, withDuplicatesJudged, withOverlapsJudged } from './clusters.ts'

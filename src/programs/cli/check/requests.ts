@@ -3,6 +3,8 @@
  * Services that request what they can never get. The controller's own code decides on each Service alone, in an empty
  * ledger, so a refusal there does not end when addresses become free.
  */
+
+import { metallbObjects, type Subject, warning } from '../../../advice/warnings/subject.ts'
 import { addressesOf } from '../../../ipam/address-lists.ts'
 import { converge } from '../../../ipam/converge.ts'
 import { Ledger } from '../../../ipam/ledger.ts'
@@ -12,13 +14,12 @@ import { type SharingConflict, Usage } from '../../../ipam/sharing.ts'
 import { formatIp, parseIp } from '../../../lib/ip.ts'
 import { type KubeObject, keyOf, keyOfObject } from '../../../lib/object.ts'
 import type { Problem } from '../../../lib/problem.ts'
-import { fieldText } from '../../../manifests/schema-problems.ts'
+import { fieldText } from '../../../lib/problem.ts'
 import { type AnnotationName, LEGACY_PREFIX, PREFIX } from '../../../model/annotations.ts'
 import { FLEET_ADDRESS } from '../../../model/fleet.ts'
 import type { IPAddressPoolSpec } from '../../../model/resources.generated.ts'
 import type { Service } from '../../../model/service.ts'
 import { list, quote } from '../../../model/wording.ts'
-import { metallbObjects, type Subject, warning } from '../../warnings/subject.ts'
 
 /** Warnings about the requests of Services, in their order. If two request or hold one address, the later one gets the warning. */
 export function* requestWarnings(subject: Subject): Generator<Problem> {

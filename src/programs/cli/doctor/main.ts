@@ -1,19 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `metallb doctor`: everything that is known to go wrong, checked by the controller on this machine. */
-import type { Symptom } from '../../controller/doctor/checks.ts'
-import type { CheckResult, DoctorDocument } from '../../controller/doctor/doctor.ts'
+
+import type { CheckResult, Examination } from '../../../advice/examine.ts'
+import { concerned, type Finding } from '../../../advice/finding.ts'
 import { printable } from '../../daemon/text-table.ts'
 import { askController } from '../ask-daemon.ts'
 import type { ScreenFlags } from '../asking-flags.ts'
 import { EXIT, json, type Printout } from '../exit.ts'
+import { findingLines } from '../finding-text.ts'
 import { type Layout, show, terminalLayout, wrapped } from '../layout.ts'
 
 const INDENT = 6
-const MORE_ABOUT_SERVICES = 'metallb explain service NAMESPACE/NAME finds the smallest change that helps a Service.'
+const MORE_ABOUT_SERVICES = 'metallb explain service NAMESPACE/NAME finds the smallest change that helps.'
 
 /** Prints the result, and sets the exit status: 0 if nothing has to be mended, 2 if something could not be checked. */
 export async function main({ output, 'run-dir': runDir, ...flags }: ScreenFlags): Promise<void> {
-  const document = await askController<DoctorDocument>(runDir, 'doctor')
+  const document = await askController<Examination>(runDir, 'doctor')
   const report = reportOf(document, terminalLayout(flags))
   show(output === 'json' ? { ...report, text: json(document) } : report)
 }
@@ -22,19 +24,16 @@ export async function main({ output, 'run-dir': runDir, ...flags }: ScreenFlags)
  * Returns the document for people, with a mark for each check, and below it what is wrong and what mends it. The exit
  * status is for scripts.
  */
-export function reportOf({ checks }: DoctorDocument, layout: Layout): Printout {
-  const groups = Map.groupBy(checks, ({ group }) => group)
-  const texts = [...groups].map(([group, own]) => {
-    return [layout.paint('title', group.toUpperCase()), ...own.flatMap((check) => linesOf(check, layout)), ''].join(
-      '\n',
-    )
+export function reportOf({ findings, checks }: Examination, layout: Layout): Printout {
+  const shown = new Set<Finding>()
+  const texts = [...Map.groupBy(checks, ({ group }) => group)].map(([group, own]) => {
+    const lines = own.flatMap((check) => linesOf(check, { findings, shown }, layout))
+    return [layout.paint('title', group.toUpperCase()), ...lines, ''].join('\n')
   })
-  const found = checks.reduce((sum, { symptoms, more }) => sum + symptoms.length + more, 0)
   const unknown = checks.filter((check) => check.unknown !== '').length
-  const status = found > 0 ? EXIT.refused : unknown > 0 ? EXIT.unusable : EXIT.fine
-  const isOfService = checks.some(({ symptoms }) => symptoms.some(({ subject }) => subject.startsWith('Service ')))
-  const more = isOfService ? `${MORE_ABOUT_SERVICES}\n` : ''
-  return { text: `${texts.join('\n')}\n${sumOf(found, unknown)}\n${more}`, status }
+  const status = findings.length > 0 ? EXIT.refused : unknown > 0 ? EXIT.unusable : EXIT.fine
+  const more = findings.some((one) => concerned(one, 'Service').length > 0) ? `${MORE_ABOUT_SERVICES}\n` : ''
+  return { text: `${texts.join('\n')}\n${sumOf(findings.length, unknown)}\n${more}`, status }
 }
 
 function sumOf(found: number, unknown: number): string {
@@ -47,28 +46,23 @@ function count(number: number, one: string, many: string): string {
   return `${number} ${number === 1 ? one : many}`
 }
 
-function linesOf(check: CheckResult, { width, paint }: Layout): readonly string[] {
-  const { title, unknown, symptoms, more } = check
-  if (unknown !== '') {
-    return [
-      `  ${paint('bad', '?')} ${title}`,
-      ...wrapped(printable(`not known: ${unknown}`), { width, indent: INDENT }),
-    ]
-  }
-  if (symptoms.length === 0) return [`  ${paint('good', '✓')} ${title}`]
-  const mark = symptoms.some(({ severity }) => severity === 'error') ? '✗' : '!'
+/** `shown` has the findings that an earlier check has printed, and gets those of this one. */
+function linesOf(
+  { title, unknown, findings: places }: CheckResult,
+  { findings, shown }: Readonly<{ findings: readonly Finding[]; shown: Set<Finding> }>,
+  layout: Layout,
+): readonly string[] {
+  const { width, paint } = layout
+  const below = (text: string) => wrapped(printable(text), { width, indent: INDENT })
+  if (unknown !== '') return [`  ${paint('bad', '?')} ${title}`, ...below(`not known: ${unknown}`)]
+  const own = places.flatMap((at) => findings[at] ?? [])
+  if (own.length === 0) return [`  ${paint('good', '✓')} ${title}`]
+  const fresh = own.filter((one) => !shown.has(one))
+  const earlier = new Set(own.filter((one) => shown.has(one)).map(({ code }) => code))
+  for (const one of fresh) shown.add(one)
   return [
-    `  ${paint('bad', mark)} ${title}`,
-    ...symptoms.flatMap((symptom) => symptomLines(symptom, width)),
-    ...(more > 0 ? [`${' '.repeat(INDENT)}and ${more} more`] : []),
+    `  ${paint('bad', own.some(({ severity }) => severity === 'error') ? '✗' : '!')} ${title}`,
+    ...findingLines(fresh, layout, { indent: INDENT - 2 }),
+    ...(earlier.size > 0 ? below(`see ${[...earlier].join(', ')} above`) : []),
   ]
-}
-
-/** The command stands on a line of its own and is never broken, so that it can be copied. */
-function symptomLines({ subject, message, code, fix }: Symptom, width: number): readonly string[] {
-  const [, name = ''] = subject.split(' ')
-  const about = message.startsWith(name) ? '' : `${subject}: `
-  const sentence = wrapped(printable(`${about}${message} (${code})`), { width, indent: INDENT })
-  const where = subject.startsWith('Node ') ? `run on ${subject.slice('Node '.length)}` : 'run'
-  return fix === '' ? sentence : [...sentence, `${' '.repeat(INDENT)}${where}: ${printable(fix)}`]
 }

@@ -2,9 +2,9 @@
 /** `metallb explain`: why a Service, an address, a pool, a BGP peer or a node is as it is, and what would help. */
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { EXPLAINED_KINDS, type ExplainDocument } from '../../../advice/explain-document.ts'
 import { nearest } from '../../../lib/nearest.ts'
 import { quote } from '../../../model/wording.ts'
-import { EXPLAINED_KINDS, type ExplainDocument } from '../../controller/questions/explain-document.ts'
 import { askController } from '../ask-daemon.ts'
 import type { ScreenFlags } from '../asking-flags.ts'
 import { EXIT, json, usage } from '../exit.ts'

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { ExplainDocument } from '../../controller/questions/explain-document.ts'
+import type { ExplainDocument } from '../../../advice/explain-document.ts'
 import { readErrorPage, sectionsOf } from './main.ts'
 import { textOf } from './text.ts'
 
@@ -13,6 +13,7 @@ const FULL: ExplainDocument = {
   found: true,
   answer: 'it has no address: no available IPs: pool lan is full: 2 of 2 in use',
   isTrouble: true,
+  findings: [],
   code: 'poolExhausted',
   since: '2026-12-21T11:50:00Z',
   steps: [

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The document `explain` for people: the answer, what helps, and then how it came to this. */
-import type { ExplainDocument, ExplainStep, Fact, Remedy } from '../../controller/questions/explain-document.ts'
+
+import type { ExplainDocument, ExplainStep, Fact, Remedy } from '../../../advice/explain-document.ts'
 import { printable } from '../../daemon/text-table.ts'
+import { commandLines, findingLines } from '../finding-text.ts'
 import { type Layout, wrapped } from '../layout.ts'
 import { roughlySince } from '../peers/elapsed.ts'
 
@@ -11,8 +13,11 @@ export function textOf(document: ExplainDocument, section: readonly string[], la
   const { width, paint } = layout
   const duration = since === null ? '' : ` (for ${roughlySince(since, Date.parse(at))})`
   const headline = wrapped(`${kind} ${name}: ${printable(answer)}${duration}`, { width, indent: 0 })
+  // The headline has the sentence of the finding with its code already.
+  const others = document.findings.filter((finding) => finding.code !== code)
   const parts = [
     headline.map((line) => paint(isTrouble ? 'bad' : 'good', line)),
+    ...(others.length === 0 ? [] : [[paint('title', 'TO BE MENDED'), ...findingLines(others, layout)]]),
     ...(remedy ? [remedyLines(remedy, layout)] : []),
     ...steps.map((step) => stepLines(step, layout)),
     ...(history.length === 0 ? [] : [historyLines(document, layout)]),
@@ -24,14 +29,23 @@ export function textOf(document: ExplainDocument, section: readonly string[], la
 /** What docs/errors.md says about a code. */
 export function aboutCode(code: string, section: readonly string[], { width, paint }: Layout): string {
   const paragraphs = section.map((text) => {
-    if (/^[-|`]/.test(text))
-      return text
-        .split('\n')
-        .map((line) => `  ${line}`)
-        .join('\n')
+    if (text.startsWith('```')) return text.replaceAll(/^/gm, '  ')
+    if (/^[-|] /.test(text)) {
+      const items = itemsOf(text).map((item) => wrapped(item, { width, indent: 4 }))
+      return items.map((lines) => `  - ${lines.join('\n').trimStart()}`).join('\n')
+    }
     return wrapped(text.replaceAll('\n', ' ').replace(/^\*\*(\w+:)\*\*/, '$1'), { width, indent: 2 }).join('\n')
   })
   return `${paint('title', `ABOUT ${code}`)}\n${paragraphs.join('\n\n')}\n`
+}
+
+/** The items of a list in Markdown, or the rows of a table without its head. */
+function itemsOf(text: string): readonly string[] {
+  if (text.startsWith('-')) return text.split(/\n(?=- )/).map((item) => item.slice(2).replaceAll(/\n */g, ' '))
+  return text
+    .split('\n')
+    .slice(2)
+    .map((row) => row.slice(2, -2).replaceAll(' | ', ': '))
 }
 
 function remedyLines(
@@ -42,13 +56,14 @@ function remedyLines(
   const sentences = [...cautions, `Tried in memory: the Service then has ${addresses.join(' and ')}${then}.`]
   return [
     paint('title', 'WHAT HELPS'),
-    ...commands.flatMap(printableLines), // not indented: a shell must find the end of a manifest
+    ...commands.flatMap((command) => copyableLines(command, width)),
     ...sentences.flatMap((sentence) => wrapped(printable(sentence), { width, indent: 2 })),
   ]
 }
 
-function printableLines(text: string): readonly string[] {
-  return text.split('\n').map(printable)
+/** Not indented, and a manifest is not broken: a shell must find its end. */
+function copyableLines(command: string, width: number): readonly string[] {
+  return command.includes('\n') ? command.split('\n').map(printable) : commandLines(command, { width, indent: 0 })
 }
 
 function stepLines({ title, facts }: ExplainStep, layout: Layout): readonly string[] {

@@ -23,7 +23,7 @@ const STARTED_MS = Date.parse('2027-03-01T09:00:00Z')
 const ASKED_MS = STARTED_MS + 300_000
 const clock: Clock = { monotonicMs: () => 0, wallMs: () => STARTED_MS, after: () => ({ cancel: () => {} }) }
 const LEADER = () => 'controller-7c9f6d5b4-x2x8k_uid_1'
-const layout = { width: 100, paint: (_: unknown, text: string) => text }
+const layout = { width: 80, paint: (_: unknown, text: string) => text }
 
 const service = (name: string, status: object = {}, annotations: Record<string, string> = {}): KubeObject => {
   const sections = { spec: { type: 'LoadBalancer', ports: [{ port: 80 }] }, status }
@@ -71,7 +71,6 @@ async function printed(command: string): Promise<string> {
     ...NO_CLUSTER,
     speakers: () => Promise.resolve(speakers),
     conflicts: () => Promise.resolve([]),
-    looks: () => Promise.resolve(null),
   }
   const [, , about, kind = '', name = ''] = command.split(' ')
   if (about === 'status') {

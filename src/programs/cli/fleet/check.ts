@@ -2,12 +2,12 @@
 /** `metallb fleet check`: compares the pools of several clusters. */
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
+import type { CheckCode } from '../../../advice/warnings/codes.ts'
 import { fleetProblems } from '../../../fleet/overlaps.ts'
 import { Fault } from '../../../lib/fault.ts'
 import { generalProblem, type Problem } from '../../../lib/problem.ts'
 import { MAX_FILE_BYTES } from '../../../manifests/files.ts'
 import { gather, type ManifestObjects } from '../../../manifests/objects.ts'
-import type { CheckCode } from '../../warnings/codes.ts'
 import { byPlace } from '../check/collect.ts'
 import { FORMATS } from '../check/formats.ts'
 import { countsOf, type OutputFormat } from '../check/report.ts'

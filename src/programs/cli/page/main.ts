@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `metallb page -o FILE`: the page with its data inside, for a ticket. The live page is served by the controller. */
 import { writeFile } from 'node:fs/promises'
+import type { ExplainDocument } from '../../../advice/explain-document.ts'
+import type { MovesDocument, StatusDocument } from '../../../advice/status-document.ts'
 import { reasonOf } from '../../../lib/fault.ts'
 import { writeText } from '../../../lib/output.ts'
-import type { ExplainDocument } from '../../controller/questions/explain-document.ts'
-import type { MovesDocument, StatusDocument } from '../../controller/questions/status-document.ts'
 import type { Values } from '../../flags/read-flags.ts'
 import { NO_PAGE, pageWith, readPage } from '../../listeners/page-file.ts'
 import { askController } from '../ask-daemon.ts'

@@ -3,7 +3,7 @@
 import { nearest } from '../../../lib/nearest.ts'
 import { writeText } from '../../../lib/output.ts'
 import { listAt, textAt } from '../../../lib/unchecked.ts'
-import type { StatusDocument } from '../../controller/questions/status-document.ts'
+import type { StatusDocument } from '../../../advice/status-document.ts'
 import { columns } from '../../daemon/text-table.ts'
 import { askController } from '../ask-daemon.ts'
 import type { AskingFlags } from '../asking-flags.ts'

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `metallb status`: the whole cluster on one screen, as the controller on this machine knows it. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { StatusDocument } from '../../controller/questions/status-document.ts'
+import type { StatusDocument } from '../../../advice/status-document.ts'
 import { askController } from '../ask-daemon.ts'
 import type { ScreenFlags } from '../asking-flags.ts'
 import { clear, show, terminalLayout } from '../layout.ts'

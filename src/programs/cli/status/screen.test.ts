@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { NodeRow, ServiceRow, SessionRow, StatusDocument } from '../../controller/questions/status-document.ts'
+import { serviceFinding } from '../../../advice/row-findings.ts'
+import type { NodeRow, ServiceRow, SessionRow, StatusDocument } from '../../../advice/status-document.ts'
 import { screenOf } from './screen.ts'
 
 const NODE: NodeRow = {
@@ -50,15 +52,9 @@ const FINE: StatusDocument = {
   sessions: [TOR],
   conflicts: [],
   globalServices: [],
+  findings: [],
+  unchecked: [],
 }
-const ERROR = {
-  severity: 'error',
-  object: { kind: 'IPAddressPool', namespace: 'metallb-system', name: 'lan' },
-  field: 'spec.addresses',
-  code: 'noAddresses',
-  message: 'pool lan has no addresses; add a prefix or a range',
-  transient: false,
-} as const
 const DB: ServiceRow = {
   ...WEB,
   service: 'default/db',
@@ -85,24 +81,42 @@ POOLS
     'what needs attention comes first',
     {
       services: [DB, WEB],
-      nodes: [{ ...NODE, speaker: false }],
-      heldBack: [{ part: 'pools', nodes: null, message: 'the pools stay as they were', errors: [ERROR] }],
-      sessions: [{ ...TOR, state: 'Active', message: 'its password may be another one' }],
+      heldBack: [{ part: 'pools', nodes: null, message: 'the pools stay as they were', errors: [] }],
+      sessions: [{ ...TOR, state: 'Active' }],
+      findings: [
+        { ...serviceFinding(DB), group: 'services' },
+        {
+          code: 'noSession',
+          severity: 'error',
+          message: 'it is down',
+          fix: '',
+          group: 'bgp sessions',
+          concerns: ['Node node-1', 'BGPPeer tor', 'Service a/b', 'Service a/c'],
+        },
+        {
+          code: 'oldKind',
+          severity: 'warning',
+          message: 'a kind is left',
+          fix: 'kubectl delete crd x',
+          group: 'cluster',
+        },
+      ],
     },
     `metallb-ts 1.0.0, led by controller-a, 2026-12-21 12:00:00 UTC
 
-CONFIGURATION  held back by errors
-  the pools stay as they were
-      IPAddressPool lan spec.addresses: pool lan has no addresses; add a prefix
-      or a range (noAddresses)
+CLUSTER        1 thing to mend
+      a kind is left (oldKind)
+      run:
+        kubectl delete crd x
 SERVICES       1 pending, 1 announced
   default/db pending for 60 min
       no available IPs (poolExhausted)
 BGP SESSIONS   0 of 1 established
-  node-1 to tor (192.0.2.254): Active
-      its password may be another one
-NODES          0 of 1 can announce
-  node-1 has no running speaker
+  node-1; BGPPeer tor; 2 Services: a/b, a/c
+      it is down (noSession)
+CONFIGURATION  held back by errors
+  the pools stay as they were
+NODES          1 of 1 can announce
 POOLS
   lan  [#...................]  1 of 40 IPv4 addresses in use
 `,
@@ -130,14 +144,15 @@ POOLS
   ],
   [
     'a tenant has written more events than can be read',
-    { conflicts: null, sessions: [] },
+    { unchecked: ['the events of the cluster could not be read'], sessions: [] },
     `metallb-ts 1.0.0, led by controller-a, 2026-12-21 12:00:00 UTC
 
 SERVICES       1 announced
-CONFLICTS      unknown, because the events of the cluster could not be read
 NODES          1 of 1 can announce
 POOLS
   lan  [#...................]  1 of 40 IPv4 addresses in use
+NOT CHECKED
+  the events of the cluster could not be read
 `,
   ],
   [
@@ -157,7 +172,8 @@ for (const [name, changes, expected] of SCREENS) {
 }
 
 test('a name from the cluster cannot control the terminal', () => {
-  const { text } = screenOf({ ...FINE, services: [{ ...DB, service: 'a/\u001B[2Jb' }] }, plain)
+  const row = { ...DB, service: 'a/\u001B[2Jb' }
+  const { text } = screenOf({ ...FINE, services: [row], findings: [serviceFinding(row)] }, plain)
   assert.match(text, /a\/\uFFFD\[2Jb pending/)
 })
 

@@ -1,84 +1,89 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The document `status` for people. */
-
+import { concerned, type Finding, headOf } from '../../../advice/finding.ts'
+import { nodeFlaw } from '../../../advice/row-findings.ts'
 import {
   fillText,
-  isTrouble,
   lookText,
   type NodeRow,
   type PoolFill,
   type PoolRow,
   SERVICE_STATES,
-  type ServiceRow,
-  type SessionRow,
   type StatusDocument,
-} from '../../controller/questions/status-document.ts'
-import { BEFORE_COMMAND } from '../../daemon/finding.ts'
-import { sentenceOf } from '../../daemon/problem-log.ts'
-import type { Printout } from '../exit.ts'
-import type { Layout } from '../layout.ts'
+} from '../../../advice/status-document.ts'
+import { printable } from '../../daemon/text-table.ts'
+import { EXIT, type Printout } from '../exit.ts'
+import { findingLines } from '../finding-text.ts'
+import { type Layout, wrapped } from '../layout.ts'
 import { roughlySince } from '../peers/elapsed.ts'
-import { count, type Item, type ScreenSection, screenWith } from '../sections.ts'
+import { count, titleLine } from '../sections.ts'
 
 const BAR_WIDTH = 20
 /** Services of several clusters that have a line of their own. */
 const MOST_SHARED = 8
 
-/** Returns the screen; text from the cluster cannot control the terminal. */
+/** `rest` are lines about what needs no attention. The findings of the group with the same title come before them. */
+type Part = Readonly<{ title: string; summary: string; rest?: readonly string[] }>
+
+/** Returns the screen, and status 1 if there is a finding. Text from the cluster cannot control the terminal. */
 export function screenOf(document: StatusDocument, layout: Layout): Printout {
-  const sections = [
-    configuration(document),
-    services(document),
-    globalServices(document),
-    conflicts(document),
-    layer2(document),
-    sessions(document),
-    ring(document),
-    nodes(document),
-    pools(document),
-  ].filter((section) => section !== null)
-  return screenWith(headline(document), sections, layout)
+  const groups = Map.groupBy(document.findings, ({ group = 'cluster' }) => group.toUpperCase())
+  const known = [configuration, services, globalServices, layer2, sessions, nodes, pools, unchecked].flatMap(
+    (part) => part(document) ?? [],
+  )
+  const others = [...groups].flatMap(([title, own]): Part | readonly Part[] => {
+    return known.some((part) => part.title === title) ? [] : { title, summary: `${count(own.length, 'thing')} to mend` }
+  })
+  const parts = [...others, ...known].toSorted((a, b) => Number(groups.has(b.title)) - Number(groups.has(a.title)))
+  const fitted = (line: string, indent: number) => {
+    const isShort = indent + line.length <= layout.width
+    return isShort ? ' '.repeat(indent) + printable(line) : wrapped(printable(line), { width: layout.width, indent })
+  }
+  const lines = parts.flatMap(({ title, summary, rest = [] }) => [
+    titleLine(title, summary, layout),
+    ...findingLines(groups.get(title) ?? [], layout, { head: (finding) => headWithState(finding, document) }),
+    ...rest.flatMap((line) => fitted(line, 2)),
+  ])
+  const text = [...headlines(document).flatMap((line) => fitted(line, 0)), '', ...lines, ''].join('\n')
+  return { text, status: document.findings.length > 0 ? EXIT.refused : EXIT.fine }
 }
 
-function headline({ version, leader, leads, at }: StatusDocument): string {
+function headlines({ version, leader, leads, at }: StatusDocument): readonly string[] {
   const who = leader === null ? '' : `, led by ${leader}`
   const line = `metallb-ts ${version}${who}, ${at.slice(0, 19).replace('T', ' ')} UTC`
-  if (leads) return line
-  return `${line}\nThe controller that answers does not lead, so it does not know who announces what.`
+  return leads ? [line] : [line, 'The controller that answers does not lead and does not know who announces what.']
 }
 
-function configuration({ heldBack, warnings }: StatusDocument): ScreenSection | null {
-  if (heldBack.length + warnings.length === 0) return null
-  const items = heldBack.map(({ message, errors }) => {
-    return { head: message, sentences: errors.map((error) => `${sentenceOf(error)} (${error.code})`) }
-  })
+/** A finding about one Service also says how that Service is, and since when. */
+function headWithState(finding: Finding, { services: rows, at }: StatusDocument): string {
+  const [only] = finding.concerns?.length === 1 ? concerned(finding, 'Service') : []
+  const row = rows.find(({ service }) => service === only)
+  if (!row) return headOf(finding)
+  const duration = row.since === null ? '' : ` for ${roughlySince(row.since, Date.parse(at))}`
+  return `${[row.service, ...row.addresses, row.state].join(' ')}${duration}`
+}
+
+function configuration({ heldBack, findings }: StatusDocument): Part | null {
+  const title = 'CONFIGURATION'
+  if (heldBack.length > 0)
+    return { title, summary: 'held back by errors', rest: heldBack.map(({ message }) => message) }
+  const own = findings.filter(({ group }) => group === 'configuration')
   // An error holds nothing back if its object selects no node.
-  const idle = warnings.filter(({ severity }) => severity === 'error').length
-  const found = idle > 0 ? count(idle, 'error') : count(warnings.length, 'warning')
-  const summary = heldBack.length > 0 ? 'held back by errors' : `in use, with ${found}`
-  return { title: 'CONFIGURATION', summary, items, rest: warnings.map((one) => `${sentenceOf(one)} (${one.code})`) }
+  const errors = own.filter(({ severity }) => severity === 'error').length
+  const found = errors > 0 ? count(errors, 'error') : count(own.length, 'warning')
+  return own.length === 0 ? null : { title, summary: `in use, with ${found}` }
 }
 
-function services({ services: rows, at }: StatusDocument): ScreenSection {
+function services({ services: rows }: StatusDocument): Part {
   const counts = SERVICE_STATES.flatMap((state) => {
     const number = rows.filter((row) => row.state === state).length
     return number === 0 ? [] : `${number} ${state}`
   })
-  const items = rows.filter(isTrouble).map((row) => serviceItem(row, at))
-  return { title: 'SERVICES', summary: counts.join(', ') || 'none of type LoadBalancer', items }
-}
-
-function serviceItem({ service, state, addresses, since, code, message }: ServiceRow, at: string): Item {
-  const duration = since === null ? '' : ` for ${roughlySince(since, Date.parse(at))}`
-  const held = addresses.length === 0 ? '' : ` ${addresses.join(' ')}`
-  const head = `${service}${held} ${state}${duration}`
-  // Only this message is ours from beginning to end. Others may quote a tenant.
-  const [words, command] = state === 'taken' ? message.split(BEFORE_COMMAND) : [message]
-  return { head, sentences: code === null ? [] : [`${words} (${code})`], ...(command && { command }) }
+  return { title: 'SERVICES', summary: counts.join(', ') || 'none of type LoadBalancer' }
 }
 
 /** Who gets the traffic of Services that several clusters share. */
-function globalServices({ globalServices: rows }: StatusDocument): ScreenSection | null {
+function globalServices({ globalServices: rows }: StatusDocument): Part | null {
   if (!rows || rows.length === 0) return null
   const told = rows.slice(0, MOST_SHARED).map(({ service, address, traffic, message }) => {
     const who = traffic === '' ? 'no cluster is known to serve it' : `served by ${traffic}`
@@ -86,58 +91,25 @@ function globalServices({ globalServices: rows }: StatusDocument): ScreenSection
   })
   const left = rows.length - MOST_SHARED
   const rest = left > 0 ? [...told, `and ${left} more: -o json has all`] : told
-  return { title: 'CLUSTERS', summary: `share ${count(rows.length, 'Service')}`, items: [], rest }
+  return { title: 'CLUSTERS', summary: `share ${count(rows.length, 'Service')}`, rest }
 }
 
-function conflicts({ leader, conflicts: rows }: StatusDocument): ScreenSection | null {
-  // A tenant can write more events than can be read. Without Kubernetes there are none, and no leader.
-  const unknown = 'unknown, because the events of the cluster could not be read'
-  if (!rows && leader !== null) return { title: 'CONFLICTS', summary: unknown, items: [] }
+function layer2({ look }: StatusDocument): Part | null {
+  return look ? { title: 'LAYER 2', summary: lookText(look) } : null
+}
+
+function sessions({ sessions: rows }: StatusDocument): Part | null {
   if (!rows || rows.length === 0) return null
-  const items = rows.map(({ service, message }) => ({ head: service, sentences: [message] }))
-  return { title: 'CONFLICTS', summary: `another station claims ${count(rows.length, 'address')} as well`, items }
+  const up = rows.filter(({ state }) => state === 'Established')
+  return { title: 'BGP SESSIONS', summary: `${up.length} of ${rows.length} established` }
 }
 
-/** The Services with wrong answers are items of their own section. */
-function layer2({ look }: StatusDocument): ScreenSection | null {
-  if (!look) return null
-  return { title: 'LAYER 2', summary: lookText(look), items: [], rest: look.warnings.map((one) => `${one} (proxyArp)`) }
-}
-
-function sessions({ sessions: rows }: StatusDocument): ScreenSection | null {
-  if (!rows || rows.length === 0) return null
-  const down = rows.filter(({ state }) => state !== 'Established')
-  const summary = `${rows.length - down.length} of ${rows.length} established`
-  return { title: 'BGP SESSIONS', summary, items: down.map((row) => sessionItem(row)) }
-}
-
-function sessionItem({ peer, router, node, vrf, state, message }: SessionRow): Item {
-  const where = vrf === '' ? '' : ` in VRF ${vrf}`
-  return { head: `${node} to ${peer} (${router})${where}: ${state}`, sentences: message === '' ? [] : [message] }
-}
-
-/** Both ends of a closed path say the same sentence, which is shown once. */
-function ring({ nodes: rows }: StatusDocument): ScreenSection | null {
-  const said = rows.flatMap(({ name, torn = [] }) =>
-    torn.map((one) => ({ name, text: `${one.message} (${one.code})` })),
-  )
-  const items = Array.from(
-    Map.groupBy(said, ({ text }) => text),
-    ([text, by]) => {
-      return { head: by.map(({ name }) => name).join(', '), sentences: [text] }
-    },
-  )
-  return items.length === 0 ? null : { title: 'SPEAKERS', summary: 'a port is closed between nodes', items }
-}
-
-function nodes({ nodes: rows }: StatusDocument): ScreenSection {
-  const told = rows.map((row) => ({ row, flaws: flawsOf(row), intentions: intentionsOf(row) }))
-  const items = told.filter(({ flaws }) => flaws.length > 0)
-  const able = told.filter(({ flaws, intentions }) => flaws.length + intentions.length === 0)
+function nodes({ nodes: rows }: StatusDocument): Part {
+  const told = rows.map((row) => ({ row, intentions: intentionsOf(row) }))
+  const able = told.filter(({ row, intentions }) => intentions.length === 0 && nodeFlaw(row, '') === null)
   return {
     title: 'NODES',
     summary: `${able.length} of ${rows.length} can announce`,
-    items: items.map(({ row, flaws }) => ({ head: `${row.name} ${flaws.join(', ')}`, sentences: [] })),
     rest: told.flatMap(({ row, intentions }) => (intentions.length > 0 ? `${row.name} ${intentions.join(', ')}` : [])),
   }
 }
@@ -151,18 +123,14 @@ function intentionsOf({ excluded, leaving, drained }: NodeRow): readonly string[
   ]
 }
 
-function flawsOf({ ready, speaker, networkUnavailable }: NodeRow): readonly string[] {
-  return [
-    ...(ready ? [] : ['is lost: Kubernetes does not hear from it']),
-    ...(speaker === false ? ['has no running speaker'] : []),
-    ...(networkUnavailable ? ['has the condition NetworkUnavailable'] : []),
-  ]
+function unchecked({ unchecked: rest }: StatusDocument): Part | null {
+  return rest.length === 0 ? null : { title: 'NOT CHECKED', summary: '', rest }
 }
 
-function pools({ pools: rows }: StatusDocument): ScreenSection {
+function pools({ pools: rows }: StatusDocument): Part {
   const width = Math.max(0, ...rows.map(({ name }) => name.length))
   const rest = rows.flatMap((row) => poolLines(row, width))
-  return { title: 'POOLS', summary: rows.length === 0 ? 'none: create an IPAddressPool' : '', items: [], rest }
+  return { title: 'POOLS', summary: rows.length === 0 ? 'none: create an IPAddressPool' : '', rest }
 }
 
 function poolLines({ name, ipv4, ipv6 }: PoolRow, width: number): readonly string[] {

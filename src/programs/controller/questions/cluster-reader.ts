@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the answers to people need besides the controller's memory. It is read from the API server when somebody asks. */
 
-import type { KubeApi } from '../../../kube/api.ts'
+import type { InstallationFacts } from '../../../advice/checks.ts'
+import type { ConflictRow, GlobalServiceRow, MoveRow, SessionRow } from '../../../advice/status-document.ts'
 import { pagesOf } from '../../../kube/list.ts'
 import {
   BGP_SESSION_STATES,
@@ -12,7 +13,7 @@ import {
   SERVICE_CIDRS,
 } from '../../../kube/resource.ts'
 import { Trimmer } from '../../../kube/trim.ts'
-import { type Clock, within } from '../../../lib/clock.ts'
+import { within } from '../../../lib/clock.ts'
 import { Fault } from '../../../lib/fault.ts'
 import type { KubeObject } from '../../../lib/object.ts'
 import { fieldAt, textAt } from '../../../lib/unchecked.ts'
@@ -20,17 +21,20 @@ import type { Endpoint } from '../../../model/endpoint.ts'
 import type { Service } from '../../../model/service.ts'
 import { readEndpoints } from '../diagnose.ts'
 import type { RunningSpeakers, SpeakerSurvey } from '../speaker-survey.ts'
-import { type LookReports, looksIn } from './looks.ts'
-import type { ConflictRow, GlobalServiceRow, MoveRow, SessionRow } from './status-document.ts'
+import { type InstallationPlace, installationReader } from './installation.ts'
 
 /** Each is null if the API server does not answer in time. */
 export type ClusterReader = Readonly<{
   /** Nodes with a running speaker. */
   speakers(): Promise<RunningSpeakers | null>
+  /** By node, the state of a speaker's Pod that does not run. */
+  stalled(): Promise<ReadonlyMap<string, string> | null>
   sessions(): Promise<readonly SessionRow[] | null>
   conflicts(): Promise<readonly ConflictRow[] | null>
-  /** What the speakers have heard on the links. */
-  looks(): Promise<LookReports | null>
+  /** The ConfigurationStates, in which speakers say what they have found and heard. */
+  states(): Promise<readonly unknown[] | null>
+  /** Null without Kubernetes. Up to ten seconds old, unless it is wanted `anew`. */
+  installation(anew: boolean): Promise<InstallationFacts | null>
   moves(): Promise<readonly MoveRow[] | null>
   endpoints(service: Pick<Service, 'namespace' | 'name'>): Promise<readonly Endpoint[] | null>
   /** Null also before Kubernetes 1.33, which has none. */
@@ -44,7 +48,9 @@ export const NO_CLUSTER: ClusterReader = {
   speakers: () => Promise.resolve(null),
   sessions: () => Promise.resolve(null),
   conflicts: () => Promise.resolve(null),
-  looks: () => Promise.resolve(null),
+  states: () => Promise.resolve(null),
+  stalled: () => Promise.resolve(null),
+  installation: () => Promise.resolve(null),
   moves: () => Promise.resolve(null),
   endpoints: () => Promise.resolve(null),
   serviceCidrs: () => Promise.resolve(null),
@@ -56,10 +62,11 @@ const PATIENCE_MS = 2000
 /** Speakers repeat a conflict every minute while it lasts. */
 const LASTS_MS = 150_000
 
-type Place = Readonly<{ api: KubeApi; namespace: string; clock: Clock; speakers: Pick<SpeakerSurvey, 'running'> }>
+type Place = InstallationPlace & Readonly<{ speakers: Pick<SpeakerSurvey, 'running' | 'stalled'> }>
 
-/** Reads from this API server; nothing is kept. */
-export function clusterReader({ api, namespace, clock, speakers }: Place): ClusterReader {
+/** Reads from this API server. */
+export function clusterReader(place: Place): ClusterReader {
+  const { api, namespace, clock, speakers } = place
   const asked = async <T>(work: Promise<T>): Promise<T | null> => {
     const answer = within(clock, PATIENCE_MS, work.catch(unlessFault))
     return (await answer) ?? null
@@ -74,7 +81,9 @@ export function clusterReader({ api, namespace, clock, speakers }: Place): Clust
     speakers: () => asked(speakers.running()),
     sessions: () => asked(all(pathOf(BGP_SESSION_STATES, { namespace })).then((found) => found.flatMap(sessionIn))),
     conflicts: () => asked(events('addressConflict').then((found) => conflictsIn(found, clock.wallMs()))),
-    looks: () => asked(all(pathOf(CONFIGURATION_STATES, { namespace })).then(looksIn)),
+    states: () => asked(all(pathOf(CONFIGURATION_STATES, { namespace }))),
+    stalled: () => asked(speakers.stalled()),
+    installation: installationReader(place),
     moves: () => asked(events('nodeAssigned').then(movesIn)),
     endpoints: (service) => asked(readEndpoints(api, service)),
     serviceCidrs() {

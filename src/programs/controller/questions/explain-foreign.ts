@@ -6,30 +6,24 @@ import { classOf, listedPart, type Service } from '../../../model/service.ts'
 import { list } from '../../../model/wording.ts'
 import { holdingOf } from '../../../plan/eligibility.ts'
 import type { Explanation, Sources } from './explain.ts'
-import { clashSteps } from './explain-clashes.ts'
 import { nodeSteps, onEachNode } from './explain-service.ts'
 import { Rehearsal, worldOf } from './rehearsal.ts'
 
-const PLAIN = { isTrouble: false, code: null, since: null, steps: [], history: [], remedy: null } as const
+const PLAIN = { code: null, since: null, steps: [], history: [], remedy: null } as const
 
 /** Everything that we know about a Service of another class. */
-export async function explainForeign(service: Service, { view, cluster }: Sources): Promise<Explanation> {
+export async function explainForeign(service: Service, { view, cluster, status }: Sources): Promise<Explanation> {
   const { model } = view.configuration
   const answer = `it has ${classOf(service)}, so another program gives it its address`
-  if (!model) return { ...PLAIN, answer }
+  const common = { ...PLAIN, answer, concerns: [`Service ${service.key}`] }
+  if (!model) return common
   const ledger = await new Rehearsal({ view, key: service.key, endpoints: [], speakers: null }).ledgerOf(model)
-  const clashes = clashSteps({ service, isForeign: true }, ledger, view)
-  const common = { ...PLAIN, answer, isTrouble: clashes.length > 0, steps: clashes }
   const unserved = whyUnserved(service, model)
-  if (unserved) return { ...common, answer: unserved.message, isTrouble: true, code: 'otherClass' }
+  if (unserved) return { ...common, answer: unserved.message, code: 'otherClass' }
   const listed = listedPart(service, model.poolIndex, (address) => ledger.isLeased(address))
   const holding = listed && holdingOf(listed, model)
   if (!listed || !holding?.ok) return common
-  const [known, speakers, sessions] = await Promise.all([
-    cluster.endpoints(service),
-    cluster.speakers(),
-    cluster.sessions(),
-  ])
+  const [known, speakers] = await Promise.all([cluster.endpoints(service), cluster.speakers()])
   const all = view.announcers()
   const row = { pool: holding.pool.name, announcers: all && (all.get(service.key) ?? []) }
   const around = {
@@ -37,14 +31,13 @@ export async function explainForeign(service: Service, { view, cluster }: Source
     world: worldOf(model, speakers),
     row,
     speakers,
-    sessions: sessions ?? [],
+    sessions: status.sessions ?? [],
   }
   const nodes = [...new Set(row.announcers?.map(({ node }) => node))]
   const by = nodes.length === 0 ? 'may be announced' : `is announced by ${list(nodes)}`
   return {
     ...common,
     answer: `${answer}; pool ${row.pool} lists the class, so ${list(addressesOf(listed))} ${by}`,
-    isTrouble: common.isTrouble || row.announcers?.length === 0,
-    steps: [...clashes, ...nodeSteps(listed, around)],
+    steps: nodeSteps(listed, around),
   }
 }

@@ -1,70 +1,53 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Answers about addresses, pools, BGP peers and nodes. */
 
+import type { Fact } from '../../../advice/explain-document.ts'
+import { fillText, type ServiceRow, type SessionRow } from '../../../advice/status-document.ts'
+import { addressesOf } from '../../../ipam/address-lists.ts'
 import { parseIp } from '../../../lib/ip.ts'
-import type { Problem } from '../../../lib/problem.ts'
 import type { Node } from '../../../model/node.ts'
 import type { Peer } from '../../../model/peer.ts'
 import type { Pool } from '../../../model/pool.ts'
+import { classOf } from '../../../model/service.ts'
 import { list } from '../../../model/wording.ts'
 import type { Explanation, Sources } from './explain.ts'
-import { foreignFacts } from './explain-clashes.ts'
-import type { ExplainStep, Fact } from './explain-document.ts'
-import { heardIn, liveReports } from './looks.ts'
-import { occupiedIn, overlapsIn } from './occupied.ts'
-import { nodeRows, obstaclesOf, ownConflicts, poolRow, serviceRows } from './status.ts'
-import { fillText, type ServiceRow, type SessionRow } from './status-document.ts'
+import { obstaclesOf } from './status.ts'
 
-const QUIET = { isTrouble: false, code: null, since: null, history: [], remedy: null } as const
+const QUIET = { concerns: [], code: null, since: null, history: [], remedy: null } as const
 /** Services that a list names one by one. */
 const MOST_SERVICES = 10
 
 /** `ip` in canonical text. */
-export async function explainAddress(ip: string, { view, cluster }: Sources): Promise<Explanation> {
+export function explainAddress(ip: string, { view, status }: Sources): Explanation {
   const { model } = view.configuration
   const parsed = parseIp(ip)
   const pool = parsed && model?.poolIndex.find(parsed)
-  const [looks, speakers] = await Promise.all([cluster.looks(), cluster.speakers()])
-  const users = serviceRows(view, view.announcers())
-    .filter(({ addresses }) => addresses.includes(ip))
-    .map(heardIn(liveReports(looks, { model, speakers })))
-  const conflicts = ownConflicts((await cluster.conflicts()) ?? [], users).filter(({ message }) => {
-    return message.split(' ').includes(ip)
-  })
+  const users = status.services.filter(({ addresses }) => addresses.includes(ip))
   const taken = view.taken().get(ip)
   const where = pool ? `of pool ${pool.name}` : 'in no pool'
   const foreign = foreignFacts(view, (address) => address === ip)
   const holders = [...users.map(({ service }) => service), ...foreign.map(({ about }) => about)]
   const whose = holders.length === 0 ? 'no Service has it' : `${list(holders)} has it`
-  const steps: readonly ExplainStep[] = [
-    { title: 'Services', facts: serviceFacts(users, foreign) },
-    {
-      title: 'Conflicts',
-      facts: conflicts.map(({ message, service }) => ({ holds: false, about: service, text: message })),
-    },
-  ]
   return {
     ...QUIET,
     answer: `it is ${where}, and ${whose}${taken ? `; it is ${taken.what}` : ''}`,
-    isTrouble:
-      conflicts.length > 0 ||
-      (users.length > 0 && foreign.length > 0) ||
-      (taken?.by === 'node' && pool !== undefined) ||
-      users.some(({ code }) => code !== null),
-    steps: steps.filter(({ facts }) => facts.length > 0),
+    concerns: [
+      ...holders.map((key) => `Service ${key}`),
+      ...(pool && taken?.by === 'node' ? [`IPAddressPool ${pool.name}`] : []),
+    ],
+    steps: holders.length === 0 ? [] : [{ title: 'Services', facts: serviceFacts(users, foreign) }],
   }
 }
 
 /** How full it is, who announces it, and which Services wait for it. */
-export async function explainPool(pool: Pool, { view, cluster }: Sources): Promise<Explanation> {
-  const overlaps = overlapsIn(view, await occupiedIn(view, cluster)).filter(({ object }) => object.name === pool.name)
-  const { ipv4, ipv6 } = poolRow(pool, view)
+export function explainPool(pool: Pool, { view, status }: Sources): Explanation {
+  const { ipv4, ipv6 } = status.pools.find(({ name }) => name === pool.name) ?? {}
   const { model } = view.configuration
   const ads = [
     ...(model?.l2ByPool.get(pool.name) ?? []).map((ad) => ({ kind: 'L2Advertisement', ...ad })),
     ...(model?.bgpByPool.get(pool.name) ?? []).map((ad) => ({ kind: 'BGPAdvertisement', ...ad })),
   ]
-  const services = serviceRows(view, view.announcers())
+  const { services } = status
   const own = services.filter((row) => row.pool === pool.name)
   const waiting = services.filter(({ state, message }) => state === 'pending' && message.includes(`pool ${pool.name} `))
   const foreign = foreignFacts(view, (address) => {
@@ -84,31 +67,28 @@ export async function explainPool(pool: Pool, { view, cluster }: Sources): Promi
   return {
     ...QUIET,
     answer: `${fills.join(', ')}${pool.autoAssign ? '' : '; only Services that name it get addresses of it'}`,
-    isTrouble: ads.length === 0 || waiting.length > 0 || overlaps.some(({ code }) => code === 'poolOverlapsNetwork'),
+    concerns: [`IPAddressPool ${pool.name}`, ...waiting.map(({ service }) => `Service ${service}`)],
     steps: [
       { title: 'Announced', facts: announced.length === 0 ? [nobody] : announced },
       { title: 'Services', facts: serviceFacts([...waiting, ...own], foreign) },
-      ...problemSteps([...view.configuration.problems, ...overlaps], 'IPAddressPool', pool.name),
     ],
   }
 }
 
 /** Its sessions, as the speakers report them. */
-export async function explainPeer({ name, nodes, partners }: Peer, { view, cluster }: Sources): Promise<Explanation> {
+export function explainPeer({ name, nodes, partners }: Peer, { status }: Sources): Explanation {
   if (nodes.size === 0 && partners) return replaced(partners, 'sessions')
-  const sessions = (await cluster.sessions())?.filter(({ peer }) => peer === name) ?? null
+  const sessions = status.sessions?.filter(({ peer }) => peer === name) ?? null
   const up = sessions?.filter(({ state }) => state === 'Established').length ?? 0
+  const unreported = sessions ? new Set(nodes).difference(new Set(sessions.map(({ node }) => node))) : []
   const known = sessions
     ? `${up} of ${nodes.size} sessions are established`
     : 'the state of its sessions is not known here'
   return {
     ...QUIET,
     answer: nodes.size === 0 ? 'it selects no node' : known,
-    isTrouble: nodes.size === 0 || (sessions !== null && up < nodes.size),
-    steps: [
-      { title: 'Sessions', facts: (sessions ?? []).map(sessionFact) },
-      ...problemSteps(view.configuration.problems, 'BGPPeer', name),
-    ].filter(({ facts }) => facts.length > 0),
+    concerns: [`BGPPeer ${name}`, ...Array.from(unreported, (node) => `Node ${node}`)],
+    steps: sessions?.length ? [{ title: 'Sessions', facts: sessions.map(sessionFact) }] : [],
   }
 }
 
@@ -126,18 +106,17 @@ function sessionFact({ node, state, message }: SessionRow): Fact {
 }
 
 /** Whether it may announce, and what it announces. */
-export async function explainNode({ name }: Node, { view, cluster }: Sources): Promise<Explanation> {
-  const announcers = view.announcers()
-  const row = nodeRows(view, { speakers: await cluster.speakers(), announcers }).find((one) => one.name === name)
+export function explainNode({ name }: Node, { status }: Sources): Explanation {
+  const row = status.nodes.find((one) => one.name === name)
   const flaws = row ? obstaclesOf(row) : []
-  const services = serviceRows(view, announcers).filter((one) => one.announcers?.some(({ node }) => node === name))
-  const does = announcers
+  const services = status.services.filter((one) => one.announcers?.some(({ node }) => node === name))
+  const does = row?.announces
     ? `, and announces ${services.length === 1 ? '1 Service' : `${services.length} Services`}`
     : ''
   return {
     ...QUIET,
     answer: flaws.length === 0 ? `it can announce${does}` : `nothing new is announced from it: it ${list(flaws)}`,
-    isTrouble: flaws.length > 0,
+    concerns: [`Node ${name}`],
     steps: services.length === 0 ? [] : [{ title: 'Services', facts: serviceFacts(services) }],
   }
 }
@@ -155,10 +134,11 @@ function serviceFacts(rows: readonly ServiceRow[], foreign: readonly Fact[] = []
   return left > 0 ? [...facts, { holds: null, about: '', text: `and ${left} more` }] : facts
 }
 
-function problemSteps(problems: readonly Problem[], kind: string, name: string): readonly ExplainStep[] {
-  const own = problems.filter(({ object }) => object.kind === kind && object.name === name)
-  const facts = own.map(({ severity, field, message, code }): Fact => {
-    return { holds: severity === 'error' ? false : null, about: field, text: `${message} (${code})` }
+/** A fact for each Service of another class with an address in its status that `isMeant`. */
+function foreignFacts({ services }: Sources['view'], isMeant: (address: string) => boolean): readonly Fact[] {
+  return [...services.foreign.values()].flatMap(({ service }) => {
+    const addresses = addressesOf(service).filter(isMeant)
+    const text = `${addresses.join(' ')}, from another program (${classOf(service)})`
+    return addresses.length === 0 ? [] : { holds: null, about: service.key, text }
   })
-  return facts.length === 0 ? [] : [{ title: 'Configuration', facts }]
 }

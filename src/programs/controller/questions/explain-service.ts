@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Why a Service has its address or none, and why each node announces it or not. */
 
+import type { ExplainStep, Fact } from '../../../advice/explain-document.ts'
+import { type GlobalServiceRow, type ServiceRow, type SessionRow } from '../../../advice/status-document.ts'
+import type { ClusterNetwork } from '../../../advice/warnings/subject.ts'
 import { allocate } from '../../../ipam/allocate.ts'
 import type { Ledger } from '../../../ipam/ledger.ts'
 import { requestOf } from '../../../ipam/request.ts'
@@ -21,18 +24,13 @@ import { electL2, planL2 } from '../../../plan/l2.ts'
 import type { Silence } from '../../../plan/silence.ts'
 import { isIntended } from '../../../plan/unannounced.ts'
 import type { World } from '../../../plan/world.ts'
-import type { ClusterNetwork } from '../../warnings/subject.ts'
 import type { ServiceEntry } from '../services.ts'
 import type { RunningSpeakers } from '../speaker-survey.ts'
 import type { Explanation, Sources } from './explain.ts'
-import { clashSteps } from './explain-clashes.ts'
-import type { ExplainStep, Fact } from './explain-document.ts'
-import { heardIn, liveReports } from './looks.ts'
 import { occupiedIn } from './occupied.ts'
 import { Rehearsal, worldOf } from './rehearsal.ts'
 import { remedyFor } from './remedy.ts'
-import { judgedRow } from './status.ts'
-import { type GlobalServiceRow, isTrouble, type ServiceRow, type SessionRow } from './status-document.ts'
+import { serviceRow } from './status.ts'
 
 /** Nodes of which each is asked for its plan; there may be thousands. */
 const MOST_NODES = 50
@@ -40,18 +38,19 @@ const MOST_NODES = 50
 const MOST_DECISIONS = 8
 
 /** Everything about one of our Services. */
-export async function explainService(entry: ServiceEntry, { view, cluster, history }: Sources): Promise<Explanation> {
+export async function explainService(
+  entry: ServiceEntry,
+  { view, cluster, history, status }: Sources,
+): Promise<Explanation> {
   const { service } = entry
-  const [known, speakers, sessions, shared, looks, { networks }] = await Promise.all([
+  const [known, speakers, shared, { networks }] = await Promise.all([
     cluster.endpoints(service),
     cluster.speakers(),
-    cluster.sessions(),
     isMember(service) ? cluster.globalServices(service) : null,
-    cluster.looks(),
     occupiedIn(view, cluster),
   ])
   const { model } = view.configuration
-  const row = heardIn(liveReports(looks, { model, speakers }))(judgedRow(entry, view, view.announcers()))
+  const row = status.services.find((one) => one.service === service.key) ?? serviceRow(entry, view.announcers())
   const everywhere = onEachNode(model)
   const endpoints = known ?? everywhere
   // A Service that waits for an address may get its Pods later; who would announce it is asked as if they were there.
@@ -61,22 +60,26 @@ export async function explainService(entry: ServiceEntry, { view, cluster, histo
   const mayChange =
     model !== null && (isServed || row.state === 'pending') && !['elsewhere', 'taken'].includes(row.state)
   const ledger = model && (await rehearsal.ledgerOf(model))
-  const clashes = ledger ? clashSteps({ service, isForeign: false }, ledger, view) : []
   const remedy = mayChange ? await remedyFor(view, service.key, rehearsal) : null
   const inside = insideSteps(remedy?.addresses ?? row.addresses, networks)
   return {
     answer: answerOf(row),
-    isTrouble: isTrouble(row) || clashes.length + inside.length > 0,
+    concerns: [`Service ${service.key}`, ...(inside.length > 0 ? [`IPAddressPool ${row.pool}`] : [])],
     code: row.code,
     since: row.since,
     steps: [
       requestStep(service),
-      ...clashes,
       ...inside,
       ...(isMember(service) ? [clustersStep(service, model, shared?.[0])] : []),
       ...(model && ledger ? [poolStep(service, model, ledger)] : []),
       ...(model && service.ingress.length > 0
-        ? nodeSteps(service, { endpoints, world: worldOf(model, speakers), row, speakers, sessions: sessions ?? [] })
+        ? nodeSteps(service, {
+            endpoints,
+            world: worldOf(model, speakers),
+            row,
+            speakers,
+            sessions: status.sessions ?? [],
+          })
         : []),
     ],
     history: decisionsAbout(service.key, history),

@@ -3,13 +3,13 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { bgp, core, l2, node, peer, pool } from '../../../../test/model/objects.ts'
 import { MemoryObjects } from '../../../../test/sim/memory-objects.ts'
+import type { ExplainDocument } from '../../../advice/explain-document.ts'
 import { systemClock } from '../../../lib/clock.ts'
 import { createLog } from '../../../lib/log.ts'
 import { Controller, type ControllerView } from '../controller.ts'
 import type { LinkFindings } from '../speaker-survey.ts'
 import { NO_CLUSTER } from './cluster-reader.ts'
 import { explain } from './explain.ts'
-import type { ExplainDocument } from './explain-document.ts'
 
 const service = (name: string, annotations: Record<string, string> = {}) =>
   core('Service', name, { spec: { type: 'LoadBalancer', ports: [{ port: 80 }] } }, { namespace: 'shop', annotations })

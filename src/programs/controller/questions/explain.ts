@@ -1,34 +1,44 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Makes the document `explain` for the thing that somebody asks about. */
+
+import { EXPLAINED_KINDS, type ExplainDocument, type ExplainedKind } from '../../../advice/explain-document.ts'
+import type { StatusDocument } from '../../../advice/status-document.ts'
 import { formatIp, parseIp } from '../../../lib/ip.ts'
 import { nearest } from '../../../lib/nearest.ts'
-import { VERSION } from '../../../lib/version.ts'
 import { list, namesOf, quote } from '../../../model/wording.ts'
 import type { History } from '../../listeners/history.ts'
-import type { ControllerView } from '../controller.ts'
 import type { ForeignEntry, ServiceEntry } from '../services.ts'
-import type { ClusterReader } from './cluster-reader.ts'
-import { EXPLAINED_KINDS, type ExplainDocument, type ExplainedKind } from './explain-document.ts'
 import { explainForeign } from './explain-foreign.ts'
 import { explainAddress, explainNode, explainPeer, explainPool } from './explain-objects.ts'
 import { explainService } from './explain-service.ts'
+import { type StatusSources, statusOf } from './status.ts'
+
+type Origins = Pick<StatusSources, 'view' | 'cluster' | 'certificate'> &
+  Readonly<{ history: Pick<History, 'mentioning'> }>
 
 /** What the answers are made of. */
-export type Sources = Readonly<{ view: ControllerView; cluster: ClusterReader; history: Pick<History, 'mentioning'> }>
+export type Sources = Origins & Readonly<{ status: StatusDocument }>
 
 export type Asked = Readonly<{ kind: string; name: string; nowMs: number }>
-export type Explanation = Omit<ExplainDocument, 'at' | 'version' | 'kind' | 'name' | 'found'>
+
+/** `concerns`: the objects whose findings belong to the answer. Only findings make it an answer about trouble. */
+export type Explanation = Pick<ExplainDocument, 'answer' | 'code' | 'since' | 'steps' | 'history' | 'remedy'> &
+  Readonly<{ concerns: readonly string[] }>
 
 /** Never throws for a wrong name: the document then says what was probably meant. */
-export async function explain(sources: Sources, { kind, name, nowMs }: Asked): Promise<ExplainDocument> {
+export async function explain(origins: Origins, { kind, name, nowMs }: Asked): Promise<ExplainDocument> {
   const known = EXPLAINED_KINDS.find((one) => one === kind) ?? 'service'
-  const about = await explanationOf(sources, known, name)
-  const common = { at: new Date(nowMs).toISOString(), version: VERSION, kind: known, name }
-  if (typeof about !== 'string') return { ...common, found: true, ...about }
-  return { ...common, found: false, ...NOTHING, answer: about }
+  const status = await statusOf({ ...origins, leader: () => null, nowMs })
+  const about = await explanationOf({ ...origins, status }, known, name)
+  const common = { at: status.at, version: status.version, kind: known, name }
+  if (typeof about === 'string') return { ...common, found: false, ...NOTHING, answer: about }
+  const { concerns, ...rest } = about
+  const meant = new Set(concerns)
+  const findings = status.findings.filter((finding) => finding.concerns?.some((one) => meant.has(one)))
+  return { ...common, found: true, ...rest, isTrouble: findings.length > 0, findings }
 }
 
-const NOTHING = { isTrouble: true, code: null, since: null, steps: [], history: [], remedy: null }
+const NOTHING = { isTrouble: true, findings: [], code: null, since: null, steps: [], history: [], remedy: null }
 
 /** A text: there is no such thing. */
 async function explanationOf(sources: Sources, kind: ExplainedKind, name: string): Promise<Explanation | string> {
@@ -41,7 +51,7 @@ async function explanationOf(sources: Sources, kind: ExplainedKind, name: string
     }
     case 'address': {
       const ip = parseIp(name)
-      return ip ? await explainAddress(formatIp(ip), sources) : `${quote(name)} is no IP address`
+      return ip ? explainAddress(formatIp(ip), sources) : `${quote(name)} is no IP address`
     }
     case 'pool': {
       const pools = model?.pools ?? []
@@ -51,11 +61,11 @@ async function explanationOf(sources: Sources, kind: ExplainedKind, name: string
     case 'peer': {
       const peers = model?.peers ?? []
       const peer = peers.find((one) => one.name === name)
-      return peer ? await explainPeer(peer, sources) : missing('BGPPeer in use', name, namesOf(peers))
+      return peer ? explainPeer(peer, sources) : missing('BGPPeer in use', name, namesOf(peers))
     }
     case 'node': {
       const node = model?.nodes.get(name)
-      return node ? await explainNode(node, sources) : missing('Node', name, [...(model?.nodes.keys() ?? [])])
+      return node ? explainNode(node, sources) : missing('Node', name, [...(model?.nodes.keys() ?? [])])
     }
   }
 }

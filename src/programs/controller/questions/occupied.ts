@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Addresses that something else than a Service has, for the webhook of pools, `status`, `explain` and `doctor`. */
+
+import { quoted } from '../../../advice/edit.ts'
+import type { Finding } from '../../../advice/finding.ts'
+import { clusterNetworksIn, type Occupied } from '../../../advice/warnings/overlaps.ts'
 import { isOpen, requestOf } from '../../../ipam/request.ts'
 import { sentenceAbout, type TakenAddresses, unfitForPools, wronglyHeld } from '../../../ipam/taken.ts'
-import type { Problem } from '../../../lib/problem.ts'
 import type { Model } from '../../../model/model.ts'
 import type { Service } from '../../../model/service.ts'
-import type { Finding } from '../../daemon/finding.ts'
-import { clusterNetworksIn, type Occupied, overlapWarnings } from '../../warnings/overlaps.ts'
 import type { ControllerView } from '../controller.ts'
 import type { ClusterReader } from './cluster-reader.ts'
-import { quoted } from './edit.ts'
 
 /** What no pool should contain. Without the networks of cluster IPs if the API server does not name them in time. */
 export async function occupiedIn(
@@ -22,17 +22,6 @@ export async function occupiedIn(
     taken: unfitForPools(view.taken(), services),
     networks: clusterNetworksIn([...view.configuration.objects, ...cidrs]),
   }
-}
-
-/** The warnings about all pools in use. */
-export function overlapsIn({ configuration }: ControllerView, occupied: Occupied): readonly Problem[] {
-  const objects = configuration.objects.filter(({ kind, metadata }) => {
-    return kind === 'IPAddressPool' && metadata.namespace === configuration.namespace
-  })
-  return objects.flatMap((object) => {
-    const pool = configuration.model?.pools.find(({ name }) => name === object.metadata.name)
-    return pool ? [...overlapWarnings(object, occupied, pool)] : []
-  })
 }
 
 /** Without addresses in its status, the controller gives the Service new ones. */

@@ -3,6 +3,8 @@
  * Tries what a change would do for one Service, on the objects that the controller has in memory. The code that decides
  * is that of the daemons and of `simulate`: it composes the configuration, allocates, and plans. Nothing is written.
  */
+
+import { type Edit, edited } from '../../../advice/edit.ts'
 import { addressesOf } from '../../../ipam/address-lists.ts'
 import { converge } from '../../../ipam/converge.ts'
 import { Ledger } from '../../../ipam/ledger.ts'
@@ -21,7 +23,6 @@ import type { World } from '../../../plan/world.ts'
 import { obstacleTo } from '../../daemon/held-back.ts'
 import type { ControllerView } from '../controller.ts'
 import type { RunningSpeakers } from '../speaker-survey.ts'
-import { type Edit, edited } from './edit.ts'
 
 /** The Service in question, and what is known about it besides the controller's memory. */
 export type Stage = Readonly<{

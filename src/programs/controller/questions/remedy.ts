@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finds the smallest change that gives a Service an address and a node that announces it, by trying. */
+
+import { commandOf, edited } from '../../../advice/edit.ts'
+import type { Remedy } from '../../../advice/explain-document.ts'
+import { corrections, type Proposal, proposalsFor } from '../../../advice/proposals.ts'
 import { keyOfObject } from '../../../lib/object.ts'
+import { printable } from '../../daemon/text-table.ts'
 import type { ControllerView } from '../controller.ts'
 import type { ServiceEntry } from '../services.ts'
-import { commandOf, edited, isCopyable } from './edit.ts'
-import type { Remedy } from './explain-document.ts'
-import { corrections, type Proposal, proposalsFor } from './proposals.ts'
 import type { Outcome, Rehearsal } from './rehearsal.ts'
 
 /** A Service may lack several things, such as a pool and an advertisement for it. */
@@ -83,4 +85,9 @@ async function better({ configuration, entry, now, chosen, rehearsal }: Search):
     helpful ??= { proposal, outcome }
   }
   return helpful
+}
+
+/** Whether people can copy the command: a tenant's value may contain a line that looks like another one. */
+function isCopyable(edit: Proposal): boolean {
+  return 'isNew' in edit || printable(commandOf(edit)) === commandOf(edit)
 }

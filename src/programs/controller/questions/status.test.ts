@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { core, l2, node, pool } from '../../../../test/model/objects.ts'
 import { MemoryObjects } from '../../../../test/sim/memory-objects.ts'
+import type { StatusDocument } from '../../../advice/status-document.ts'
 import { systemClock } from '../../../lib/clock.ts'
 import { createLog } from '../../../lib/log.ts'
 import type { KubeObject } from '../../../lib/object.ts'
@@ -10,7 +11,6 @@ import { podOf } from '../../daemon/own-pod.ts'
 import { Controller } from '../controller.ts'
 import { type ClusterReader, conflictsIn, NO_CLUSTER } from './cluster-reader.ts'
 import { serviceRow, statusOf } from './status.ts'
-import type { StatusDocument } from './status-document.ts'
 
 const service = (name: string, annotations: Record<string, string> = {}) =>
   core(

@@ -1,6 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Makes the document `status` of what the controller has in memory, and of what the API server says when asked. */
+/** Makes the documents `status` and `doctor` of what the controller has in memory, and of what the API server says when asked. */
 
+import type { Snapshot } from '../../../advice/checks.ts'
+import { OTHER_LOAD_BALANCER } from '../../../advice/codes.ts'
+import { type Examination, examine } from '../../../advice/examine.ts'
+import { sentenceFor } from '../../../advice/finding.ts'
+import { heardIn, liveReports, lookSummary, looksIn } from '../../../advice/looks.ts'
+import type { AnnouncedBy } from '../../../advice/status-document.ts'
+import {
+  type ConflictRow,
+  type HeldBackPart,
+  type NodeRow,
+  type Overview,
+  type PoolFill,
+  type PoolRow,
+  SERVICE_STATES,
+  type ServiceRow,
+  type SessionRow,
+  type StatusDocument,
+  UNKNOWN_STATE,
+} from '../../../advice/status-document.ts'
 import type { PoolCounters } from '../../../ipam/ledger.ts'
 import { ADDRESS_TAKEN } from '../../../ipam/taken.ts'
 import { formatIp } from '../../../lib/ip.ts'
@@ -9,63 +28,87 @@ import { compareTexts } from '../../../lib/order.ts'
 import { fieldsOf, textAt } from '../../../lib/unchecked.ts'
 import { VERSION } from '../../../lib/version.ts'
 import { isMember } from '../../../model/fleet.ts'
+import { draftModel } from '../../../model/load.ts'
 import { ignoresExcludeLabel, isDrained, type Node } from '../../../model/node.ts'
 import type { Pool } from '../../../model/pool.ts'
 import { partOf } from '../../../model/reach.ts'
 import type { Service } from '../../../model/service.ts'
 import { isIntended } from '../../../plan/unannounced.ts'
-import { sentenceFor } from '../../daemon/finding.ts'
 import { heldBack } from '../../daemon/held-back.ts'
-import { TORN_CODES } from '../../daemon/node-codes.ts'
 import { podOf } from '../../daemon/own-pod.ts'
 import { HELD_BACK } from '../../daemon/problem-log.ts'
-import type { AnnouncedBy } from '../announcers.ts'
 import type { ControllerView } from '../controller.ts'
 import { ANNOUNCED, CONDITION } from '../holding.ts'
 import type { ServiceEntry } from '../services.ts'
 import type { RunningSpeakers } from '../speaker-survey.ts'
+import { clashesIn } from './clashes.ts'
 import type { ClusterReader } from './cluster-reader.ts'
-import { heardIn, liveReports, lookSummary } from './looks.ts'
-import { occupiedIn, overlapsIn, takenFlaw } from './occupied.ts'
+import { occupiedIn, takenFlaw } from './occupied.ts'
 import { drainsOf } from './rehearsal.ts'
-import {
-  type ConflictRow,
-  type HeldBackPart,
-  type NodeRow,
-  type PoolFill,
-  type PoolRow,
-  SERVICE_STATES,
-  type ServiceRow,
-  type StatusDocument,
-} from './status-document.ts'
 
 export type StatusSources = Readonly<{
   view: ControllerView
   cluster: ClusterReader
   /** Identity of the leader; null if there is none. */
   leader(): string | null
+  /** Absent or null without webhooks. */
+  certificate?(): Snapshot['certificate']
   nowMs: number
 }>
 
-/** Everything that `metallb status` and the page show. */
-export async function statusOf({ view, cluster, leader, nowMs }: StatusSources): Promise<StatusDocument> {
-  const booked = serviceRows(view, view.announcers())
-  const isShared = booked.some(({ service }) => isMember(view.services.get(service)?.service))
-  const [speakers, sessions, conflicts, globalServices, looks, { networks }] = await Promise.all([
+/** Everything that `metallb status` and the page show, and what `metallb explain` picks from. */
+export async function statusOf(sources: StatusSources): Promise<StatusDocument> {
+  const { overview, findings, checks, hasCluster } = await examined(sources, false)
+  const unchecked = new Set(hasCluster ? checks.flatMap(({ unknown }) => unknown || []) : [])
+  return { ...overview, findings, unchecked: [...unchecked] }
+}
+
+/** The same findings, with the checks that made them. */
+export async function doctorOf(sources: StatusSources): Promise<Examination & Readonly<{ version: string }>> {
+  const { findings, checks } = await examined(sources, true)
+  return { version: VERSION, findings, checks }
+}
+
+const NO_INSTALLATION = { barred: () => null, kubeProxy: () => '', oldKinds: () => [], uncalled: () => null }
+
+async function examined(sources: StatusSources, anew: boolean) {
+  const { view, cluster, nowMs } = sources
+  const reading = cluster.states()
+  const [overview, states, installation, occupied, clashes] = await Promise.all([
+    overviewOf(sources, reading),
+    reading,
+    cluster.installation(anew),
+    occupiedIn(view, cluster),
+    clashesIn(view),
+  ])
+  const { objects, problems, namespace } = view.configuration
+  const unusable = new Set(problems.filter(({ severity }) => severity === 'error').map(({ object }) => object.kind))
+  const subject = { draft: draftModel(objects, { namespace }), objects, services: [], ...occupied, unusable }
+  const known = { nowMs, namespace, overview, subject, states, clashes, certificate: sources.certificate?.() ?? null }
+  return { overview, hasCluster: installation !== null, ...examine({ ...(installation ?? NO_INSTALLATION), ...known }) }
+}
+
+async function overviewOf(
+  { view, cluster, leader, nowMs }: StatusSources,
+  reading: ReturnType<ClusterReader['states']>,
+): Promise<Overview> {
+  const isShared = Iterator.from(view.services.values()).some(({ service }) => isMember(service))
+  const [speakers, stalled, sessions, conflicts, globalServices, states] = await Promise.all([
     cluster.speakers(),
+    cluster.stalled(),
     cluster.sessions(),
     cluster.conflicts(),
     isShared ? cluster.globalServices() : [],
-    cluster.looks(),
-    occupiedIn(view, cluster),
+    reading,
   ])
   const { configuration } = view
-  const reports = liveReports(looks, { model: configuration.model, speakers })
-  const services = booked.map(heardIn(reports)).toSorted(troubleFirst)
-  const look = lookSummary(reports, services)
   const announcers = view.announcers()
+  const reports = liveReports(states && looksIn(states), { model: configuration.model, speakers })
+  const services = serviceRows(view, announcers).map(heardIn(reports)).toSorted(troubleFirst)
+  const look = lookSummary(reports, services)
   const held = heldBackParts(configuration)
   const blamed = new Set(held.flatMap(({ errors }) => errors))
+  const nodes = nodeRows(view, { speakers, stalled, announcers })
   return {
     at: new Date(nowMs).toISOString(),
     version: VERSION,
@@ -73,25 +116,27 @@ export async function statusOf({ view, cluster, leader, nowMs }: StatusSources):
     leader: podOf(leader()),
     configured: configuration.model !== null,
     heldBack: held,
-    warnings: [
-      ...configuration.problems.filter((problem) => problem.code !== HELD_BACK && !blamed.has(problem)),
-      ...overlapsIn(view, { networks, taken: [] }),
-    ],
-    nodes: nodeRows(view, { speakers, announcers }),
+    warnings: configuration.problems.filter((problem) => problem.code !== HELD_BACK && !blamed.has(problem)),
+    nodes,
     pools: (configuration.model?.pools ?? []).map((pool) => poolRow(pool, view)),
     services,
-    sessions: sessions?.toSorted((a, b) => Number(isUp(a.state)) - Number(isUp(b.state))) ?? null,
+    sessions: sessions && sessionRows(sessions, nodes),
     conflicts: conflicts && ownConflicts(conflicts, services),
     ...(look && { look }),
     globalServices: globalServices?.toSorted((a, b) => compareTexts(a.service, b.service)) ?? null,
   }
 }
 
-/** Conflicts about an address that the Service has: a tenant may have made up others. */
-export function ownConflicts(
-  conflicts: readonly ConflictRow[],
-  services: readonly ServiceRow[],
-): readonly ConflictRow[] {
+/** Those that are down first. A speaker that has lost its power or has crashed cannot take back "Established". */
+function sessionRows(reported: readonly SessionRow[], nodes: readonly NodeRow[]): readonly SessionRow[] {
+  const dead = new Set(nodes.flatMap(({ name, ready, pod }) => (ready && pod === undefined ? [] : name)))
+  const unknown = { state: UNKNOWN_STATE, bfd: 'N/A', message: 'its speaker does not report any more' }
+  const rows = reported.map((row) => (dead.has(row.node) ? { ...row, ...unknown } : row))
+  return rows.toSorted((a, b) => Number(isUp(a.state)) - Number(isUp(b.state)))
+}
+
+/** Conflicts about an address that the Service has: events outlive a Service, and a tenant may have made up others. */
+function ownConflicts(conflicts: readonly ConflictRow[], services: readonly ServiceRow[]): readonly ConflictRow[] {
   const held = new Map(services.map(({ service, addresses }) => [service, addresses]))
   return conflicts.filter(({ service, message }) => held.get(service)?.some((ip) => message.split(' ').includes(ip)))
 }
@@ -112,9 +157,17 @@ function heldBackParts({ held, problems }: ControllerView['configuration']): rea
 type Announcers = ReadonlyMap<string, readonly AnnouncedBy[]> | null
 
 /** All nodes, those that cannot announce first. */
-export function nodeRows(
+function nodeRows(
   { configuration: { model } }: ControllerView,
-  { speakers, announcers }: Readonly<{ speakers: RunningSpeakers | null; announcers: Announcers }>,
+  {
+    speakers,
+    stalled,
+    announcers,
+  }: Readonly<{
+    speakers: RunningSpeakers | null
+    stalled: ReadonlyMap<string, string> | null
+    announcers: Announcers
+  }>,
 ): readonly NodeRow[] {
   if (!model) return []
   const counts = Map.groupBy([...(announcers?.values() ?? [])].flat(), ({ node }) => node)
@@ -123,8 +176,7 @@ export function nodeRows(
     const { name, isLost, excluded, leaving, drain, networkUnavailable, addresses } = node
     const own = counts.get(name) ?? []
     const layer2 = own.filter(({ protocol }) => protocol === 'layer2').length
-    const links = isLost ? undefined : speakers?.get(name)?.links
-    const torn = TORN_CODES.flatMap((code) => (links?.[code] ? { code, message: links[code] } : []))
+    const pod = stalled?.get(name)
     return {
       name,
       ready: !isLost,
@@ -134,7 +186,7 @@ export function nodeRows(
       drained: drain ?? (isDrained(node, drainsOf(node, speakers)) ? 'cordoned' : null),
       networkUnavailable,
       ...(node.outOfService && { outOfService: true }),
-      ...(torn.length > 0 && { torn }),
+      ...(pod !== undefined && { pod }),
       addresses: addresses.map(formatIp),
       announces: announcers && { layer2, bgp: own.length - layer2 },
     }
@@ -159,7 +211,7 @@ export function obstaclesOf(row: NodeRow): readonly string[] {
 }
 
 /** One pool. The leader counts in its ledger; the others read what it has written into the pool. */
-export function poolRow({ name, blocks, autoAssign, avoidBuggyIps }: Pool, view: ControllerView): PoolRow {
+function poolRow({ name, blocks, autoAssign, avoidBuggyIps }: Pool, view: ControllerView): PoolRow {
   const counted = view.counters().find((pool) => pool.name === name)
   const told = fieldsOf(view.statuses.get('IPAddressPool', name))
   const of = (field: keyof Omit<PoolCounters, 'name'>): number => Number(counted?.[field] ?? told[field] ?? 0)
@@ -181,12 +233,11 @@ function fillOf(used: number, free: number): PoolFill | null {
   return total === 0 ? null : { used, total: total >= MOST ? null : total }
 }
 
-/** All Services of type LoadBalancer, those with trouble first. */
-export function serviceRows(view: ControllerView, announcers: Announcers): readonly ServiceRow[] {
-  const rows = [...view.services.values()].flatMap((entry) => {
+/** All Services of type LoadBalancer. */
+function serviceRows(view: ControllerView, announcers: Announcers): readonly ServiceRow[] {
+  return [...view.services.values()].flatMap((entry) => {
     return entry.service.type === 'LoadBalancer' ? judgedRow(entry, view, announcers) : []
   })
-  return rows.toSorted(troubleFirst)
 }
 
 function troubleFirst(a: ServiceRow, b: ServiceRow): number {
@@ -194,7 +245,7 @@ function troubleFirst(a: ServiceRow, b: ServiceRow): number {
 }
 
 /** One Service with its worst trouble. A taken address harms other machines, so that comes first. */
-export function judgedRow(entry: ServiceEntry, view: ControllerView, announcers: Announcers): ServiceRow {
+function judgedRow(entry: ServiceEntry, view: ControllerView, announcers: Announcers): ServiceRow {
   const row = serviceRow(entry, announcers)
   const flaw = row.state === 'pending' ? null : takenFlaw(entry.service, view.taken(), view.configuration.model)
   return flaw ? { ...row, state: 'taken', code: ADDRESS_TAKEN, message: sentenceFor(flaw), since: null } : row
@@ -214,7 +265,7 @@ export function serviceRow(
     const [code, message] = [refusal?.reason ?? null, refusal?.message ?? '']
     return { ...common, state: 'pending', code, message, since: since(CONDITION) }
   }
-  if (announced?.status === 'False') {
+  if (announced?.status === 'False' && refusal?.reason !== OTHER_LOAD_BALANCER) {
     const state = isIntended(announced.reason) ? 'elsewhere' : 'silent'
     return { ...common, state, code: announced.reason, message: announced.message, since: since(ANNOUNCED) }
   }

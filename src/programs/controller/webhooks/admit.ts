@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import { isDeepStrictEqual } from 'node:util'
 import type { AdmissionRefusal, AdmissionRequest, AdmissionVerdict } from '../../../kube/admission-review.ts'
 import { type KubeApi, KubeFault, type KubeRequest } from '../../../kube/api.ts'
@@ -16,13 +17,13 @@ import {
 import { Trimmer } from '../../../kube/trim.ts'
 import { type KubeObject, keyOfObject, keyOfRef, REPLACES } from '../../../lib/object.ts'
 import type { Problem } from '../../../lib/problem.ts'
+import { sentenceOf } from '../../../lib/problem.ts'
 import type { Compute } from '../../../lib/turns.ts'
 import { validateStructure } from '../../../manifests/schema.ts'
 import { draftModel, type Scope } from '../../../model/load.ts'
 import { replacedNames } from '../../../model/replaces.ts'
 import type { BGPPeerSpec } from '../../../model/resources.generated.ts'
 import { list } from '../../../model/wording.ts'
-import { sentenceOf } from '../../daemon/problem-log.ts'
 import { metallbSpeakerNodes } from '../../daemon/speaker-pods.ts'
 import type { Rule } from './rules.ts'
 

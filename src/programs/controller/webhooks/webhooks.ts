@@ -2,6 +2,7 @@
 /** Admission and conversion for one replica: the server, its certificate, and their readiness. */
 
 import { X509Certificate } from 'node:crypto'
+import type { Occupied } from '../../../advice/warnings/overlaps.ts'
 import { AdmissionServer } from '../../../kube/admission.ts'
 import type { KubeApi } from '../../../kube/api.ts'
 import type { Clock } from '../../../lib/clock.ts'
@@ -11,7 +12,6 @@ import { holdBackRushes } from '../../../os/rush.ts'
 import { followCertificate } from '../../listeners/certificate.ts'
 import type { Readiness } from '../../listeners/readiness.ts'
 import type { TlsSettings } from '../../listeners/tls-settings.ts'
-import type { Occupied } from '../../warnings/overlaps.ts'
 import type { Usable } from './certificate-state.ts'
 import { Certificates } from './certificates.ts'
 import type { ObjectChange } from './losses.ts'

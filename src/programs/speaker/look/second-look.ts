@@ -4,13 +4,13 @@
  * announces depends on the answers, because anybody can forge them.
  */
 import { isDeepStrictEqual } from 'node:util'
+import type { AddressFlaw, LookReport } from '../../../advice/look-report.ts'
 import type { Clock, Timer } from '../../../lib/clock.ts'
 import type { Log } from '../../../lib/log.ts'
 import type { Link } from '../../../lib/net.ts'
 import type { EventWrite } from '../../../lib/object.ts'
 import { supervise } from '../../../lib/supervise.ts'
 import type { Duty } from '../../../plan/asker.ts'
-import type { AddressFlaw, LookReport } from '../../daemon/look-report.ts'
 import type { Planned } from '../planned.ts'
 import { type AskedAddress, AskedAddresses } from './duties.ts'
 import { Rota } from './rota.ts'

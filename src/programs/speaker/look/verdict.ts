@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the answers for an address mean. Pure. */
+
+import type { AddressFlaw } from '../../../advice/look-report.ts'
 import { list } from '../../../model/wording.ts'
-import type { AddressFlaw } from '../../daemon/look-report.ts'
 import type { Answerers, ArpProxy } from './stations.ts'
 
 /**

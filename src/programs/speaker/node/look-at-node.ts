@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
+
+import type { Finding } from '../../../advice/finding.ts'
 import { localLinks } from '../../../l2/scan.ts'
 import { defaultLink, isListenedOn, isStrict } from '../../../os/kernel-readings.ts'
-import type { Finding } from '../../daemon/finding.ts'
 import type { Reported } from '../cluster.ts'
 import { decodeMetadata } from '../ring/ring-metadata.ts'
 import { isLive } from '../ring/ring-search.ts'

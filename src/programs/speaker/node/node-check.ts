@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
+
+import type { Finding } from '../../../advice/finding.ts'
+import type { NodeCode } from '../../../advice/node-codes.ts'
 import type { Clock, Timer } from '../../../lib/clock.ts'
-import type { Finding } from '../../daemon/finding.ts'
-import type { NodeCode } from '../../daemon/node-codes.ts'
 
 /** Changes within this time share a look. */
 const GATHER_MS = 2500

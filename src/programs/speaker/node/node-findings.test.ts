@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { bgp, l2, load, node, pool } from '../../../../test/model/objects.ts'
+import { sentenceFor } from '../../../advice/finding.ts'
 import type { Link } from '../../../lib/net.ts'
 import type { KubeObject } from '../../../lib/object.ts'
-import { sentenceFor } from '../../daemon/finding.ts'
 import { type Companion, type NodeScene, nodeFindings } from './node-findings.ts'
 
 const link = (name: string, address: string, mtu = 1500): Link => ({

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What is wrong with a node: the things that only its speaker can see. */
+
+import type { Finding } from '../../../advice/finding.ts'
+import { NODE_CODES, type NodeCode } from '../../../advice/node-codes.ts'
 import { answersArp } from '../../../l2/scan.ts'
 import { formatIp, parseIp } from '../../../lib/ip.ts'
 import { type Link, networksOf } from '../../../lib/net.ts'
@@ -8,9 +11,7 @@ import type { L2Advertisement } from '../../../model/advertisement.ts'
 import type { Model } from '../../../model/model.ts'
 import { isInNetwork, type Pool } from '../../../model/pool.ts'
 import { list } from '../../../model/wording.ts'
-import type { Finding } from '../../daemon/finding.ts'
 import { missingInterface } from '../../daemon/missing-interface.ts'
-import { NODE_CODES, type NodeCode } from '../../daemon/node-codes.ts'
 import { onLink } from '../routers/own-side.ts'
 
 /** Another speaker of the ring. */

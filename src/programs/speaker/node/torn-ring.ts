@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finds the live speakers to which the port of the member list is closed. The member list has made sure of that. */
+
+import type { Finding } from '../../../advice/finding.ts'
+import { NODE_CODES, type TORN_CODES } from '../../../advice/node-codes.ts'
 import type { MemberView } from '../../../gossip/session.ts'
 import { list, namesOf, shorten } from '../../../model/wording.ts'
-import type { Finding } from '../../daemon/finding.ts'
-import { NODE_CODES, type TORN_CODES } from '../../daemon/node-codes.ts'
 import { isLive } from '../ring/ring-search.ts'
 
 export type TornMember = Pick<MemberView, 'name' | 'state' | 'detour'>

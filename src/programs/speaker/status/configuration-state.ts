@@ -4,13 +4,13 @@
  * the speaker finds wrong with its node, and to what it says while the node is drained.
  */
 import { isDeepStrictEqual } from 'node:util'
+import type { Finding } from '../../../advice/finding.ts'
 import type { Clock } from '../../../lib/clock.ts'
 import type { ObjectEvent, StatusWrite } from '../../../lib/object.ts'
 import type { Problem } from '../../../lib/problem.ts'
 import { type Fields, fieldsOf } from '../../../lib/unchecked.ts'
 import type { Surrounding } from '../../../model/network.ts'
 import { nextConfigurationState } from '../../daemon/configuration-state.ts'
-import type { Finding } from '../../daemon/finding.ts'
 import { summaryOf } from '../../daemon/problem-log.ts'
 
 export type ConfigurationStateOptions = Readonly<{

@@ -5,6 +5,7 @@
  * waits for these writes.
  */
 
+import type { Finding } from '../../../advice/finding.ts'
 import type { KubeApi } from '../../../kube/api.ts'
 import {
   BGP_SESSION_STATES,
@@ -23,7 +24,6 @@ import type { Links } from '../../../lib/net.ts'
 import type { EventWrite, ObjectSource } from '../../../lib/object.ts'
 import type { Problem } from '../../../lib/problem.ts'
 import type { Surrounding } from '../../../model/network.ts'
-import type { Finding } from '../../daemon/finding.ts'
 import { Writer } from '../../daemon/writer.ts'
 import type { SpeakerObserver } from '../planned.ts'
 import type { PeerReadings } from '../routers/peers-readings.ts'

@@ -5,11 +5,21 @@
  *
  * Lists have those with trouble first, and are then sorted by name.
  */
-import type { Problem } from '../../../lib/problem.ts'
-import type { ModelPart } from '../../../model/reach.ts'
-import type { AnnouncedBy } from '../announcers.ts'
 
-export type StatusDocument = Readonly<{
+import type { Problem } from '../lib/problem.ts'
+import type { ModelPart } from '../model/reach.ts'
+import type { Finding } from './finding.ts'
+
+export type StatusDocument = Overview &
+  Readonly<{
+    /** All that has to be mended, each cause once. `doctor` and `explain` show the same findings. */
+    findings: readonly Finding[]
+    /** Why some checks were not possible. */
+    unchecked: readonly string[]
+  }>
+
+/** The state of the cluster, before it is judged. */
+export type Overview = Readonly<{
   /** When the document was made. */
   at: string
   /** Version of the controller that answers. */
@@ -74,6 +84,8 @@ export type NodeRow = Readonly<{
   ready: boolean
   /** Whether a speaker runs there. */
   speaker: boolean | null
+  /** Present if the speaker's Pod does not run: its state, such as `ImagePullBackOff`. */
+  pod?: string
   /** It carries the label exclude-from-external-load-balancers, and the label counts. */
   excluded: boolean
   /** The node is about to go, so that its routes are drained. */
@@ -84,8 +96,6 @@ export type NodeRow = Readonly<{
   networkUnavailable: boolean
   /** Present if the node is not ready and has the taint out-of-service. */
   outOfService?: true
-  /** Present if the port of the member list is closed between its speaker and others, with the speaker's sentences. */
-  torn?: readonly Readonly<{ code: string; message: string }>[]
   /** The internal addresses of the node. */
   addresses: readonly string[]
   /** Number of Services that it answers for on Layer 2, and that it sends routes for. */
@@ -174,6 +184,9 @@ export type GlobalServiceRow = Readonly<{
   message: string
 }>
 
+/** The state of a session whose speaker cannot report it any more. */
+export const UNKNOWN_STATE = 'Unknown'
+
 export type SessionRow = Readonly<{
   node: string
   /** Name of the BGPPeer. */
@@ -208,3 +221,6 @@ export type MovesDocument = Readonly<{
 }>
 
 export type MoveRow = Readonly<{ at: string; service: string; node: string; protocol: AnnouncedBy['protocol'] }>
+
+/** A speaker that says that it announces a Service, by its node. */
+export type AnnouncedBy = Readonly<{ node: string; protocol: 'layer2' | 'bgp' }>

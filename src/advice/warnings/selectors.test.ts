@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { asFiles, type Case, OPTIONS, testCases } from '../../../test/check/warnings.ts'
 import { bgp, l2, node, peer } from '../../../test/model/objects.ts'
-import { collectProblems } from '../cli/check/collect.ts'
+import { collectProblems } from '../../programs/cli/check/collect.ts'
 
 const rackOf = (value: string) => ({ matchLabels: { rack: value } })
 const rack = (value: string) => ({ nodeSelectors: [rackOf(value)] })

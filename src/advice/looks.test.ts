@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { AddressFlaw } from '../../daemon/look-report.ts'
+import type { AddressFlaw } from './look-report.ts'
 import { heardIn, type LookReports, lookSummary } from './looks.ts'
 import type { ServiceRow, ServiceState } from './status-document.ts'
 

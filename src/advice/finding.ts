@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Something in the cluster that has to be mended, for `metallb doctor`. */
-import type { Problem } from '../../lib/problem.ts'
+/** Something in the cluster that has to be mended, and what mends it: the one type for all who find and all who show. */
+import type { Problem } from '../lib/problem.ts'
 
 export type Finding = Readonly<{
   /** Explained in docs/errors.md. */
@@ -10,7 +10,39 @@ export type Finding = Readonly<{
   message: string
   /** The command that mends it; '' if there is none. */
   fix: string
+  /** The objects that it is about, each as kind and name: `Service shop/web`, `Node node-1`, `BGPPeer tor`. */
+  concerns?: readonly string[]
+  /** The group of the check that found it, which is its section on a screen. */
+  group?: string
 }>
+
+/** Returns the finding that a sentence of a condition or an event stands for. */
+export function findingIn(sentence: string, known: Omit<Finding, 'message' | 'fix'>): Finding {
+  return { ...known, ...splitSentence(known.code, sentence) }
+}
+
+/** The names of the objects of one kind that the finding concerns. */
+export function concerned({ concerns = [] }: Finding, kind: string): readonly string[] {
+  return concerns.flatMap((one) => (one.startsWith(`${kind} `) ? one.slice(kind.length + 1) : []))
+}
+
+/** What a finding is about, for people: `node-1; BGPPeer tor; 12 Services: a/b, a/c and 10 more`. May be ''. */
+export function headOf(finding: Finding): string {
+  const services = concerned(finding, 'Service')
+  const others = (finding.concerns ?? []).filter(
+    (one) => !/^(?:Service|Node) /.test(one) && !finding.message.startsWith(one),
+  )
+  const count = services.length > 1 ? `${services.length} Services: ` : ''
+  const parts = [some(concerned(finding, 'Node')), some(others), count + some(services)]
+  return parts.filter((part) => part !== '').join('; ')
+}
+
+const MOST_NAMED = 6
+
+function some(names: readonly string[]): string {
+  const left = names.length - MOST_NAMED
+  return names.slice(0, MOST_NAMED).join(', ') + (left > 0 ? ` and ${left} more` : '')
+}
 
 /** Our sentences end with the command, so that events, conditions and logs have it, too. */
 export const BEFORE_COMMAND = ': run '

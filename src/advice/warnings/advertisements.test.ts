@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import { type Case, testCases } from '../../../test/check/warnings.ts'
 import { bgp, host, l2, node, peer, pool } from '../../../test/model/objects.ts'
-import { collectProblems } from '../cli/check/collect.ts'
+import { collectProblems } from '../../programs/cli/check/collect.ts'
 
 const a = pool('a', ['192.0.2.0/24'], {}, { tier: 'gold' })
 const gold = { ipAddressPoolSelectors: [{ matchLabels: { tier: 'gold' } }] }

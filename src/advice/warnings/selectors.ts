@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Node selectors that match nothing, or too much. Nothing is reported if the files contain no Node. */
+
 import type { KubeObject } from '../../lib/object.ts'
 import { compareTexts } from '../../lib/order.ts'
 import type { Problem } from '../../lib/problem.ts'
-import { fieldText } from '../../manifests/schema-problems.ts'
+import { fieldText } from '../../lib/problem.ts'
 import type { Node } from '../../model/node.ts'
 import { parseSelectors } from '../../model/parse-selector.ts'
 import type { L2AdvertisementSpec, LabelSelector } from '../../model/resources.generated.ts'

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the configuration of kube-proxy means for addresses that are announced on Layer 2. */
-import type { Finding } from '../../daemon/finding.ts'
+import type { Finding } from './finding.ts'
 
 /** Where kubeadm keeps the configuration. Distributions without this ConfigMap set flags, which nobody can read here. */
 export const KUBE_PROXY = { namespace: 'kube-system', name: 'kube-proxy' } as const

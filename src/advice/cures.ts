@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import { EXCLUDE_LABEL } from '../model/node.ts'
-import type { Unannounced } from './unannounced.ts'
+import type { Unannounced } from '../plan/unannounced.ts'
 
 /**
  * What the user can do, per reason; '' where the message says it, or where nothing has to be done. NODE stands for the first
@@ -36,4 +36,13 @@ const CURES: Readonly<Record<Unannounced['reason'], string>> = {
 export function withCure(why: Unannounced): Unannounced {
   const cure = CURES[why.reason].replace('NODE', why.nodes?.[0] ?? 'NODE')
   return cure === '' ? why : { ...why, message: `${why.message}; ${cure}` }
+}
+
+/** `reason` is the state of the speaker's Pod as kubectl shows it. Returns that state with what mends it. */
+export function podCure(reason: string, node: string, namespace: string): string {
+  const state = `its Pod is in ${reason}`
+  if (reason.includes('Image')) return `${state}: load the image on ${node}, or let the node reach the registry`
+  if (['CrashLoopBackOff', 'Error'].includes(reason))
+    return `${state}: read its log (kubectl logs --previous -n ${namespace})`
+  return `${state}: if that lasts, read its events (kubectl describe pod -n ${namespace})`
 }

@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Changes that might give a Service an address, or a node that announces it. The smallest come first: those of the
- * Service itself, then those of the cluster. Nothing here knows whether one helps: remedy.ts tries them.
+ * Service itself, then those of the cluster. Nothing here knows whether one helps: the controller tries them.
  */
-import type { Ledger } from '../../../ipam/ledger.ts'
-import { requestOf } from '../../../ipam/request.ts'
-import { formatIp, parseIp, WIDTH } from '../../../lib/ip.ts'
-import { nearest } from '../../../lib/nearest.ts'
-import type { KubeObject } from '../../../lib/object.ts'
-import { type Fields, listAt } from '../../../lib/unchecked.ts'
+
+import type { Ledger } from '../ipam/ledger.ts'
+import { requestOf } from '../ipam/request.ts'
+import { formatIp, parseIp, WIDTH } from '../lib/ip.ts'
+import { nearest } from '../lib/nearest.ts'
+import type { KubeObject } from '../lib/object.ts'
+import { type Fields, listAt } from '../lib/unchecked.ts'
 import {
   type AnnotationName,
   hasAnnotation,
@@ -16,25 +17,28 @@ import {
   meantBy,
   PREFIX,
   unknownAnnotations,
-} from '../../../model/annotations.ts'
-import { EXCLUDE_LABEL } from '../../../model/node.ts'
-import type { Pool } from '../../../model/pool.ts'
-import type { Service } from '../../../model/service.ts'
-import { namesOf } from '../../../model/wording.ts'
+} from '../model/annotations.ts'
+import type { Model } from '../model/model.ts'
+import { EXCLUDE_LABEL } from '../model/node.ts'
+import type { Pool } from '../model/pool.ts'
+import type { Service } from '../model/service.ts'
+import { namesOf } from '../model/wording.ts'
 import type { Edit } from './edit.ts'
-import type { Outcome } from './rehearsal.ts'
 
 /** `caution`: what the user has to check first, as a sentence. */
 export type Proposal = Edit & Readonly<{ caution?: string }>
 
-export type ServiceSituation = Pick<Outcome, 'service' | 'model' | 'ledger'> &
-  Readonly<{
-    /** The Service as the API has it. */
-    object: KubeObject
-    /** The objects of the configuration, and its namespace. */
-    objects: readonly KubeObject[]
-    namespace: string
-  }>
+export type ServiceSituation = Readonly<{
+  service: Service
+  model: Model
+  /** What all other Services hold. */
+  ledger: Ledger
+  /** The Service as the API has it. */
+  object: KubeObject
+  /** The objects of the configuration, and its namespace. */
+  objects: readonly KubeObject[]
+  namespace: string
+}>
 
 /** Addresses that a pool gets in addition: enough for some time, and few enough to be free. */
 const MORE_ADDRESSES = 8

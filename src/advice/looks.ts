@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Joins what the speakers have heard on the links with what the controller's books say about Services. */
-import { textAt } from '../../../lib/unchecked.ts'
-import type { Model } from '../../../model/model.ts'
-import { type AddressFlaw, FLAW_CODES, type LookReport, readLookReport } from '../../daemon/look-report.ts'
-import type { RunningSpeakers } from '../speaker-survey.ts'
+import { textAt } from '../lib/unchecked.ts'
+import type { Model } from '../model/model.ts'
+import { type AddressFlaw, FLAW_CODES, type LookReport, readLookReport } from './look-report.ts'
 import type { LookSummary, ServiceRow } from './status-document.ts'
 
 /** By node. */
@@ -22,7 +21,7 @@ export function looksIn(states: readonly unknown[]): LookReports {
 /** The reports of speakers that still run: a dead one cannot take its words back. */
 export function liveReports(
   reports: LookReports | null,
-  { model, speakers }: Readonly<{ model: Model | null; speakers: RunningSpeakers | null }>,
+  { model, speakers }: Readonly<{ model: Model | null; speakers: ReadonlyMap<string, unknown> | null }>,
 ): LookReports {
   const isLive = (node: string) => model?.nodes.get(node)?.isLost === false && speakers?.has(node) !== false
   return new Map([...(reports ?? [])].filter(([node]) => isLive(node)))

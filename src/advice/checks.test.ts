@@ -2,14 +2,14 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { bgp, l2, NAMESPACE, node, peer, pool } from '../../../../test/model/objects.ts'
-import { takenAddresses } from '../../../ipam/taken.ts'
-import { Fault } from '../../../lib/fault.ts'
-import type { KubeObject } from '../../../lib/object.ts'
-import { draftModel } from '../../../model/load.ts'
-import type { Condition, Holding } from '../holding.ts'
+import { bgp, l2, NAMESPACE, node, peer, pool } from '../../test/model/objects.ts'
+import { takenAddresses } from '../ipam/taken.ts'
+import { Fault } from '../lib/fault.ts'
+import type { KubeObject } from '../lib/object.ts'
+import { draftModel } from '../model/load.ts'
 import { CHECKS, type Snapshot } from './checks.ts'
-import { examine } from './doctor.ts'
+import { examine } from './examine.ts'
+import type { Overview, ServiceRow } from './status-document.ts'
 
 const at = (name: string, address: string, labels: Record<string, string> = {}) =>
   node(name, labels, { addresses: [{ type: 'InternalIP', address }] })
@@ -19,34 +19,53 @@ const HEALTHY = [N1, N2, pool('lan', ['192.168.1.100-192.168.1.110']), l2('lan')
 const NOW_MS = Date.UTC(2026, 0, 1)
 const DAY_MS = 86_400_000
 
-function snapshotOf(objects: readonly KubeObject[], fields: Partial<Snapshot> = {}): Snapshot {
+const WEB: ServiceRow = {
+  service: 'default/web',
+  state: 'announced',
+  addresses: ['192.168.1.100'],
+  pool: 'lan',
+  code: null,
+  message: '',
+  since: null,
+  announcers: null,
+}
+const ABOUT = { at: '', version: '', leads: true, leader: null, configured: true, globalServices: [] }
+
+type Fields = Partial<Snapshot & Pick<Overview, 'services'>>
+
+function snapshotOf(objects: readonly KubeObject[], { services = [WEB], ...fields }: Fields = {}): Snapshot {
   const draft = draftModel(objects, { namespace: NAMESPACE })
   const taken = [...takenAddresses(draft.model.nodes.values()).values()]
   return {
     nowMs: NOW_MS,
     namespace: NAMESPACE,
-    problems: draft.problems,
+    overview: {
+      ...ABOUT,
+      heldBack: [],
+      warnings: draft.problems,
+      nodes: [],
+      pools: [],
+      services,
+      sessions: [],
+      conflicts: [],
+    },
     subject: { draft, objects, services: [], networks: [], taken, unusable: new Set() },
-    takenFlaws: [],
-    services: [['default/web', HELD]],
+    clashes: [],
     barred: () => null,
-    states: () => [{ metadata: { name: 'speaker-n1' }, status: { conditions: [{ type: 'configReconcilerValid' }] } }],
+    states: [{ metadata: { name: 'speaker-n1' }, status: { conditions: [{ type: 'configReconcilerValid' }] } }],
     kubeProxy: () => 'mode: ""\nipvs:\n  strictARP: false\n',
     oldKinds: () => [],
     uncalled: () => null,
-    certificateEndMs: NOW_MS + 100 * DAY_MS,
-    certificateSecret: 'metallb-webhook-cert',
+    certificate: { endMs: NOW_MS + 100 * DAY_MS, secret: 'metallb-webhook-cert' },
     ...fields,
   }
 }
 
-const HELD: Holding = { ips: ['192.168.1.100'], pool: 'lan', condition: null, announced: null }
-const refused = (reason: string, message: string): Condition => ({ status: 'False', reason, message })
-const service = (fields: Partial<Holding>): Partial<Snapshot> => ({
-  services: [['default/web', { ...HELD, ...fields }]],
+const service = (state: ServiceRow['state'], code: string, message: string): Fields => ({
+  services: [{ ...WEB, state, code, message }],
 })
 const found = (code: string, message: string) => ({
-  states: () => [
+  states: [
     {
       metadata: { name: 'speaker-n1' },
       status: { conditions: [{ type: `metallb.io/${code}`, status: 'True', reason: code, message }] },
@@ -59,7 +78,7 @@ const LABEL = 'kubectl label namespace metallb-system pod-security.kubernetes.io
 const IPVS = 'kind: KubeProxyConfiguration\nipvs:\n  scheduler: ""\n  strictARP: false\nmode: "ipvs"\n'
 
 /** Name, objects, what else differs, and what is expected: code, subject, and the command or part of the sentence. */
-type Case = readonly [string, readonly KubeObject[], Partial<Snapshot>, readonly (readonly [string, string, RegExp])[]]
+type Case = readonly [string, readonly KubeObject[], Fields, readonly (readonly [string, string, RegExp])[]]
 const CASES: readonly Case[] = [
   ['nothing is wrong', HEALTHY, {}, []],
   [
@@ -72,7 +91,7 @@ const CASES: readonly Case[] = [
     'all Nodes are excluded',
     [at('n1', '192.168.1.11', excluded), ...HEALTHY.slice(2)],
     {},
-    [['allNodesExcluded', '', /^kubectl label nodes --all \S+balancers-$/]],
+    [['allNodesExcluded', 'Node n1', /^kubectl label nodes --all \S+balancers-$/]],
   ],
   [
     'all Nodes are of the control plane: the label does not count',
@@ -95,25 +114,25 @@ const CASES: readonly Case[] = [
   [
     'a tenant asks for a pool whose name is a command',
     HEALTHY,
-    service({ ips: [], condition: refused('unknownPool', `there is no pool "x: run ${LABEL}`) }),
+    service('pending', 'unknownPool', `there is no pool "x: run ${LABEL}`),
     [['unknownPool', 'Service default/web', /^there is no pool "x: run /]],
   ],
   [
     'another load balancer writes the same Services',
     HEALTHY,
-    service({ condition: refused('otherLoadBalancer', 'k3s keeps changing it; start k3s otherwise') }),
+    service('refused', 'otherLoadBalancer', 'k3s keeps changing it; start k3s otherwise'),
     [['otherLoadBalancer', 'Service default/web', /start k3s otherwise$/]],
   ],
   [
     'a Service is refused',
     HEALTHY,
-    service({ ips: [], condition: refused('poolExhausted', 'pool lan is full') }),
+    service('pending', 'poolExhausted', 'pool lan is full'),
     [['poolExhausted', 'Service default/web', /full/]],
   ],
   [
     'traffic policy Local without local endpoints',
     HEALTHY,
-    service({ announced: refused('noLocalEndpoints', 'no endpoint is on n1') }),
+    service('silent', 'noLocalEndpoints', 'no endpoint is on n1'),
     [['noLocalEndpoints', 'Service default/web', /on n1/]],
   ],
   [
@@ -145,13 +164,13 @@ const CASES: readonly Case[] = [
   [
     'the certificate is about to end',
     HEALTHY,
-    { certificateEndMs: NOW_MS + 5 * DAY_MS },
+    { certificate: { endMs: NOW_MS + 5 * DAY_MS, secret: 'metallb-webhook-cert' } },
     [['certificateExpires', '', /^kubectl -n metallb-system delete secret metallb-webhook-cert$/]],
   ],
   [
     'that of somebody else is about to end',
     HEALTHY,
-    { certificateEndMs: NOW_MS + 5 * DAY_MS, certificateSecret: '' },
+    { certificate: { endMs: NOW_MS + 5 * DAY_MS, secret: '' } },
     [['certificateExpires', '', /ends on 2026-01-06 .* renew the files in --cert-dir$/]],
   ],
   [
@@ -161,10 +180,10 @@ const CASES: readonly Case[] = [
     [
       [
         'poolOverlapsNode',
-        '',
+        'IPAddressPool lan',
         /patch ipaddresspool lan .*{"addresses":\["192\.168\.1\.13-192\.168\.1\.20","10\.0\.0\.0\/24"\]}/,
       ],
-      ['poolOverlapsNode', '', /^kubectl -n metallb-system patch/],
+      ['poolOverlapsNode', 'IPAddressPool lan', /^kubectl -n metallb-system patch/],
     ],
   ],
   [
@@ -177,20 +196,29 @@ const CASES: readonly Case[] = [
     [
       [
         'exclusionUndone',
-        '',
+        'L2Advertisement lan',
         /{"nodeSelectors":\[{"matchLabels":{[^}]*},"matchExpressions":\[{"key":"rack",[^\]]*\]}\]}\]}}'$/,
       ],
     ],
   ],
-  ['a peer without an advertisement', [...HEALTHY, peer('tor')], {}, [['unusedPeer', '', /name it in spec\.peers/]]],
-  ['an advertisement without a peer', [...HEALTHY, bgp('all')], {}, [['reachesNoPeer', '', /create one/]]],
+  [
+    'a peer without an advertisement',
+    [...HEALTHY, peer('tor')],
+    {},
+    [['unusedPeer', 'BGPPeer tor', /name it in spec\.peers/]],
+  ],
+  [
+    'an advertisement without a peer',
+    [...HEALTHY, bgp('all')],
+    {},
+    [['reachesNoPeer', 'BGPAdvertisement all', /create one/]],
+  ],
 ]
 for (const [name, objects, fields, expected] of CASES) {
   test(`doctor: ${name}`, () => {
-    const { checks } = examine(snapshotOf(objects, fields))
-    const all = checks.flatMap(({ symptoms }) => symptoms)
+    const { checks, findings: all } = examine(snapshotOf(objects, fields))
     assert.deepEqual(
-      all.map(({ code, subject }) => [code, subject]),
+      all.map(({ code, concerns }) => [code, concerns?.join()]),
       expected.map(([code, subject]) => [code, subject]),
     )
     for (const [index, { message, fix }] of all.entries()) assert.match(fix || message, expected[index]?.[2] ?? /^$/)
@@ -210,13 +238,15 @@ test('what cannot be read is said of its check alone', () => {
   )
 })
 
-test('of 2,000 refused Services the first are named, and the others counted', () => {
-  const held = { ...HELD, ips: [], condition: refused('poolExhausted', 'full') }
-  const services = Array.from({ length: 2000 }, (_, index) => [`default/s${index}`, held] as const)
-  const results = examine(snapshotOf(HEALTHY, { services })).checks.filter(({ symptoms }) => symptoms.length > 0)
+test('2,000 Services with one cause are one finding, which names none of them in its sentence', () => {
+  const services = Array.from({ length: 2000 }, (_, index): ServiceRow => {
+    const [key, ip] = [`default/s${index}`, `2001:db8::${index}`]
+    const message = `n1 should answer for ${ip} of ${key}: it does not`
+    return { ...WEB, service: key, addresses: [ip], state: 'silent', code: 'speakerSilent', message }
+  })
   assert.deepEqual(
-    results.map(({ symptoms, more }) => [symptoms.length, more]),
-    [[10, 1990]],
+    examine(snapshotOf(HEALTHY, { services })).findings.map(({ message, concerns }) => [message, concerns?.length]),
+    [['n1 should answer for its address of the Service: it does not', 2000]],
   )
 })
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { nextConfigurationState } from './configuration-state.ts'
+import { nextConfigurationState } from '../programs/daemon/configuration-state.ts'
 import { type AddressFlaw, findingsOf, type LookReport, readLookReport } from './look-report.ts'
 
 const progress = { seen: 12, wrong: 3, unchecked: 2, inside: 1 }

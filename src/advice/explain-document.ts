@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The document `explain` (`/api/v1/explain?kind=service&name=default/web`): why one thing is as it is. Plain JSON. */
+import type { Finding } from './finding.ts'
 
 export const EXPLAINED_KINDS = ['service', 'address', 'pool', 'peer', 'node'] as const
 export type ExplainedKind = (typeof EXPLAINED_KINDS)[number]
@@ -16,8 +17,10 @@ export type ExplainDocument = Readonly<{
   found: boolean
   /** The answer in one sentence. */
   answer: string
-  /** Whether something is wrong with it. */
+  /** Whether a finding concerns it. */
   isTrouble: boolean
+  /** The findings of the document `status` that concern it. */
+  findings: readonly Finding[]
   /** Code of docs/errors.md; null if nothing is wrong. */
   code: string | null
   /** Since when it is so, ISO 8601; null if unknown. */

@@ -3,9 +3,8 @@
  * A change that a user could make, as one value: it is tried on the objects in memory, and printed as the command that
  * makes the same change. So no command is printed that was not tried.
  */
-import type { KubeObject } from '../../../lib/object.ts'
-import { type Fields, isRecord, textAt } from '../../../lib/unchecked.ts'
-import { printable } from '../../daemon/text-table.ts'
+import type { KubeObject } from '../lib/object.ts'
+import { type Fields, isRecord, textAt } from '../lib/unchecked.ts'
 
 /** `object` is patched as by `kubectl patch --type merge`, where null removes a field; a `new` object is created. */
 export type Edit = Readonly<{ object: KubeObject; patch: Fields }> | Readonly<{ object: KubeObject; isNew: true }>
@@ -45,11 +44,6 @@ export function commandOf(edit: Edit): string {
     return `kubectl ${verb}${place} ${what} --overwrite ${words.join(' ')}`
   }
   return `kubectl patch${place} ${what} --type merge -p ${quoted(JSON.stringify(edit.patch))}`
-}
-
-/** Whether people can copy the command: a tenant's value may contain a line that looks like another one. */
-export function isCopyable(edit: Edit): boolean {
-  return 'isNew' in edit || printable(commandOf(edit)) === commandOf(edit)
 }
 
 /** Quotes a word for a POSIX shell if it needs that. */

@@ -6,8 +6,8 @@
  *   metallb.io/secondLook    12 seen, 1 wrong, 3 not checked yet, 0 not checked from outside
  *   metallb.io/addressDark   192.0.2.1, 192.0.2.7: SENTENCE       a line for each sentence
  */
-import { conditionOf } from '../../lib/object.ts'
-import { textAt } from '../../lib/unchecked.ts'
+import { conditionOf } from '../lib/object.ts'
+import { textAt } from '../lib/unchecked.ts'
 import type { Finding } from './finding.ts'
 import { CONDITION_PREFIX, NODE_CODES, type NodeCode } from './node-codes.ts'
 

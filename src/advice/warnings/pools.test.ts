@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import { type Case, network, OPTIONS, testCases } from '../../../test/check/warnings.ts'
 import { bgp, core, l2, node, pool } from '../../../test/model/objects.ts'
-import { collectProblems } from '../cli/check/collect.ts'
+import { collectProblems } from '../../programs/cli/check/collect.ts'
 
 const at = (...ips: readonly string[]) =>
   node('n', {}, { addresses: ips.map((address) => ({ type: 'InternalIP', address })) })

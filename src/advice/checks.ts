@@ -1,0 +1,187 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Everything that is checked in a running cluster, in the order of `metallb doctor`. */
+import { Fault } from '../lib/fault.ts'
+import { conditionOf } from '../lib/object.ts'
+import { textAt } from '../lib/unchecked.ts'
+import { OTHER_LOAD_BALANCER } from './codes.ts'
+import { type Finding, findingIn } from './finding.ts'
+import { strictArpFlaw } from './kube-proxy.ts'
+import { CONDITION_PREFIX, NODE_CODES, type NodeCode, TORN_CODES } from './node-codes.ts'
+import { problemFindings } from './problem-findings.ts'
+import { nodeFlaw, serviceFinding, sessionFinding } from './row-findings.ts'
+import type { Overview, ServiceRow } from './status-document.ts'
+import { advertisementWarnings } from './warnings/advertisements.ts'
+import { poolWarnings } from './warnings/pools.ts'
+import { selectorWarnings } from './warnings/selectors.ts'
+import type { CheckRule, Subject } from './warnings/subject.ts'
+
+/** Something that was read for this snapshot. Throws the Fault of the request if it could not be read. */
+export type Lookup<T> = () => T
+
+/** What the checks ask the API server about the installation. */
+export type InstallationFacts = Readonly<{
+  /** Why no speaker can be created; null if one exists. */
+  barred: Lookup<Readonly<{ reason: string; message: string }> | null>
+  /** The configuration of kube-proxy; '' if it is not in the cluster. */
+  kubeProxy: Lookup<string>
+  /** Sentences about kinds that earlier installations have left. */
+  oldKinds: Lookup<readonly string[]>
+  /** Why the API server cannot call the webhooks; null if it can. */
+  uncalled: Lookup<string | null>
+}>
+
+/** The state of the cluster that all checks look at. */
+export type Snapshot = InstallationFacts &
+  Readonly<{
+    nowMs: number
+    namespace: string
+    /** The rows that `status` and the page show. */
+    overview: Overview
+    /** The objects of the configuration, for the warnings. */
+    subject: Subject
+    /** The ConfigurationStates; null if they could not be read. */
+    states: readonly unknown[] | null
+    /** About addresses of our pools that Services use without having them from us. */
+    clashes: readonly Finding[]
+    /** What the webhooks show; null without webhooks. `secret` is '' if somebody else renews the files. */
+    certificate: Readonly<{ endMs: number; secret: string }> | null
+  }>
+
+export type Check = Readonly<{
+  group: 'speakers' | 'cluster' | 'nodes' | 'bgp sessions' | 'configuration' | 'services'
+  /** What should be so. */
+  title: string
+  /** Returns what is not so. Throws a Fault if that is not known. */
+  find(snapshot: Snapshot): readonly Finding[]
+}>
+
+const DAY_MS = 86_400_000
+/** Our own certificate is renewed 90 days before its end, and those of cert-manager usually 30 days. */
+const ENDING_MS = 14 * DAY_MS
+
+export const CHECKS: readonly Check[] = [
+  {
+    group: 'speakers',
+    title: 'Kubernetes creates the speakers',
+    find({ barred }) {
+      const obstacle = barred()
+      return obstacle ? [findingIn(obstacle.message, { code: obstacle.reason, severity: 'error' })] : []
+    },
+  },
+  onNodes('speakers', 'all speakers reach each other', 'speakerUnreached', ...TORN_CODES),
+  onNodes('speakers', 'all speakers watch each other', 'speakerUnwatched'),
+  {
+    group: 'cluster',
+    title: 'only the node that owns an address answers ARP requests for it',
+    find({ kubeProxy }) {
+      const flaw = strictArpFlaw(kubeProxy())
+      return flaw ? [{ ...flaw, code: 'strictArpOff', severity: 'error' }] : []
+    },
+  },
+  { group: 'cluster', title: 'the API server reaches the webhooks', find: findUncalled },
+  { group: 'cluster', title: 'the certificate of the webhooks is valid for a while', find: findEnding },
+  {
+    group: 'cluster',
+    title: 'no kind of an earlier installation is left',
+    find: ({ oldKinds }) => oldKinds().map((text) => findingIn(text, { code: 'oldKind', severity: 'warning' })),
+  },
+  {
+    group: 'nodes',
+    title: 'all nodes are alive, and a speaker runs on each',
+    find({ overview: { nodes }, namespace }) {
+      const found = nodes.flatMap((node) => nodeFlaw(node, namespace) ?? [])
+      return found.length > 0 || nodes.every(({ speaker }) => speaker !== null) ? found : unread('Pods')
+    },
+  },
+  onNodes('nodes', 'the reverse-path filter lets clients in', 'reversePathFilter'),
+  onNodes('nodes', 'nodes in one network have the same MTU', 'mtuDiffers'),
+  onNodes('nodes', 'no other program speaks BGP with our routers', 'bgpPortTaken'),
+  onNodes('nodes', 'the nodes have the interfaces that advertisements name', 'interfaceMissing'),
+  onNodes('nodes', 'the interfaces for Layer 2 have a carrier', 'noCarrier'),
+  { group: 'bgp sessions', title: 'all BGP sessions are established', find: findSessionsDown },
+  {
+    group: 'configuration',
+    title: 'the objects of metallb.io are valid',
+    find: ({ overview: { heldBack, warnings }, subject }) =>
+      problemFindings([...heldBack.flatMap(({ errors }) => errors), ...warnings], subject),
+  },
+  byRule('pools have addresses that nobody else uses, and are advertised', poolWarnings),
+  onNodes('configuration', 'pools for Layer 2 are in a network of the nodes', 'poolOutsideNetworks'),
+  onNodes('configuration', 'pools for BGP are in no network of the nodes', 'poolInsideNetwork'),
+  byRule('advertisements have pools and peers', advertisementWarnings),
+  byRule('selectors match the Nodes that they are meant for', selectorWarnings),
+  ofServices('no other load balancer writes the same Services', ({ code }) => code === OTHER_LOAD_BALANCER),
+  ofServices('all Services have the address that they ask for', ({ state, code }) => {
+    return (state === 'pending' || state === 'refused') && code !== OTHER_LOAD_BALANCER
+  }),
+  ofServices('no Service has the address of a node or a gateway', ({ state }) => state === 'taken'),
+  { group: 'services', title: 'Services use addresses of the pools only as permitted', find: ({ clashes }) => clashes },
+  ofServices('all addresses are announced', ({ state }) => state === 'silent'),
+  ofServices('no speaker hears wrong answers when it asks for an address', ({ state }) => state === 'disputed'),
+  { group: 'services', title: 'no other machine claims an address', find: findConflicts },
+  onNodes('services', 'no router answers for our addresses by proxy ARP', 'proxyArp'),
+]
+
+function unread(what: string): never {
+  throw new Fault({ code: 'unread' }, `the ${what} of the cluster could not be read`)
+}
+
+/** What the speakers have found on their nodes. A speaker that no longer runs cannot take its words back. */
+function onNodes(group: Check['group'], title: string, ...codes: readonly NodeCode[]): Check {
+  const find = ({ states, overview }: Snapshot): readonly Finding[] => {
+    const dead = new Set(overview.nodes.flatMap(({ name, ready, pod }) => (ready && pod === undefined ? [] : name)))
+    return (states ?? unread('ConfigurationStates')).flatMap((state) => {
+      const node = textAt(state, 'metadata', 'name').replace(/^speaker-/, '')
+      return (dead.has(node) ? [] : codes).flatMap((code) => {
+        const condition = conditionOf(state, `${CONDITION_PREFIX}${code}`)
+        const known = { code, severity: NODE_CODES[code], concerns: [`Node ${node}`] }
+        return condition['status'] === 'True' ? findingIn(textAt(condition, 'message'), known) : []
+      })
+    })
+  }
+  return { group, title, find }
+}
+
+function ofServices(title: string, isMeant: (row: ServiceRow) => boolean): Check {
+  return { group: 'services', title, find: ({ overview }) => overview.services.filter(isMeant).map(serviceFinding) }
+}
+
+function byRule(title: string, rule: CheckRule): Check {
+  return { group: 'configuration', title, find: ({ subject }) => problemFindings(rule(subject), subject) }
+}
+
+function findSessionsDown({ overview, subject, namespace }: Snapshot): readonly Finding[] {
+  const sessions = overview.sessions ?? (subject.draft.model.peers.length === 0 ? [] : unread('BGPSessionStates'))
+  const flaws = new Map(overview.nodes.map((node) => [node.name, nodeFlaw(node, namespace)]))
+  return sessions.flatMap((row) => sessionFinding(row, flaws.get(row.node) ?? null) ?? [])
+}
+
+/** The events repeat what a speaker has heard by asking, and that is a finding already. */
+function findConflicts({ overview: { conflicts, services } }: Snapshot): readonly Finding[] {
+  const code = 'addressConflict'
+  const heard = new Map(services.flatMap((row) => (row.code === code ? [[row.service, serviceFinding(row)]] : [])))
+  const told = (conflicts ?? unread('events')).filter(({ service }) => !heard.has(service))
+  return [
+    ...heard.values(),
+    ...told.map(({ service, message }) =>
+      findingIn(message, { code, severity: 'error', concerns: [`Service ${service}`] }),
+    ),
+  ]
+}
+
+function findUncalled({ uncalled }: Snapshot): readonly Finding[] {
+  const why = uncalled()
+  if (why === null) return []
+  const message = `the API server cannot call the webhooks, so it does not refuse mistakes (${why}); let it reach port 9443 of the controllers`
+  return [{ code: 'webhookUnreachable', severity: 'error', message, fix: '' }]
+}
+
+function findEnding({ certificate, namespace, nowMs }: Snapshot): readonly Finding[] {
+  if (!certificate || certificate.endMs - nowMs > ENDING_MS) return []
+  const { endMs, secret } = certificate
+  const day = new Date(endMs).toISOString().slice(0, 10)
+  const cure = secret === '' ? 'renew the files in --cert-dir' : 'without its Secret, a new one is made'
+  const message = `the certificate of the webhooks ends on ${day} and was not renewed; ${cure}`
+  const fix = secret === '' ? '' : `kubectl -n ${namespace} delete secret ${secret}`
+  return [{ code: 'certificateExpires', severity: 'error', message, fix }]
+}

@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+/** What is wrong with one Service, one node or one BGP session of the document `status`. */
+import { EXCLUDE_LABEL } from '../model/node.ts'
+import { podCure } from './cures.ts'
+import { BEFORE_COMMAND, type Finding, findingIn } from './finding.ts'
+import { type NodeRow, type ServiceRow, type SessionRow, UNKNOWN_STATE } from './status-document.ts'
+
+/** For a Service with trouble. The code and the sentence are those of its condition. */
+export function serviceFinding({ service, state, code, message }: ServiceRow): Finding {
+  const known = { code: code ?? 'noIPAllocated', severity: 'error', concerns: [`Service ${service}`] } as const
+  if (state !== 'taken') return findingIn(message || 'the leading controller has not given it an address yet', known)
+  // Only this message is ours from beginning to end. Others may quote a tenant.
+  const [words = '', fix = ''] = message.split(BEFORE_COMMAND)
+  return { ...known, message: words, fix }
+}
+
+/** Why the node cannot announce although it should; null if it can, or if somebody wants it so. */
+export function nodeFlaw(node: NodeRow, namespace: string): Finding | null {
+  const flaw = (code: string, message: string, severity: Finding['severity'] = 'error'): Finding => {
+    return { code, severity, message, fix: '', concerns: [`Node ${node.name}`] }
+  }
+  if (!node.ready)
+    return flaw('nodeLost', 'Kubernetes does not hear from the node; check its power, its cable and its kubelet')
+  if (node.pod !== undefined)
+    return flaw('speakerMissing', `no speaker runs: ${podCure(node.pod, node.name, namespace)}`)
+  if (node.networkUnavailable)
+    return flaw('nodeNetworkUnavailable', 'the node has the condition NetworkUnavailable; repair its network plugin')
+  if (node.speaker !== false || node.excluded || node.leaving !== null) return null
+  const cure = `check the nodeSelector and the tolerations of the DaemonSet, or give the node the label ${EXCLUDE_LABEL}`
+  return flaw('speakerMissing', `no speaker runs, and the node has no Pod for one; ${cure}`, 'warning')
+}
+
+/** Null if the session is established. `ofNode` is the flaw of its node, which is the cause if nobody knows the state. */
+export function sessionFinding(row: SessionRow, ofNode: Finding | null): Finding | null {
+  const { node, peer, router, vrf, state, message } = row
+  if (state === 'Established') return null
+  const concerns = [`Node ${node}`, `BGPPeer ${peer}`]
+  if (state === UNKNOWN_STATE && ofNode) return { ...ofNode, concerns }
+  // Without the state, which alternates between attempts to connect.
+  const down = `the session with ${router}${vrf === '' ? '' : ` in VRF ${vrf}`} is down`
+  const why = message || 'check the BGPPeer, and the configuration of the router'
+  return { code: 'noSession', severity: 'error', message: `${down}: ${why}`, fix: '', concerns }
+}

@@ -1,0 +1,243 @@
+// SPDX-License-Identifier: Apache-2.0
+/** `status`, `doctor` and `explain` of one controller cannot disagree, whatever is wrong, and their lines fit 80 columns. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { bgp, core, l2, node, peer, pool } from '../../../test/model/objects.ts'
+import { MemoryObjects } from '../../../test/sim/memory-objects.ts'
+import { type Finding, headOf } from '../../advice/finding.ts'
+import type { SessionRow } from '../../advice/status-document.ts'
+import { systemClock } from '../../lib/clock.ts'
+import { createLog } from '../../lib/log.ts'
+import type { KubeObject } from '../../lib/object.ts'
+import { noSession } from '../../plan/unannounced.ts'
+import { Controller } from '../controller/controller.ts'
+import { type ClusterReader, NO_CLUSTER } from '../controller/questions/cluster-reader.ts'
+import { explain } from '../controller/questions/explain.ts'
+import { doctorOf, statusOf } from '../controller/questions/status.ts'
+import { reportOf } from './doctor/main.ts'
+import { readErrorPage } from './explain/main.ts'
+import { textOf } from './explain/text.ts'
+import { screenOf } from './status/screen.ts'
+
+const LAYOUT = { width: 80, paint: (_: unknown, text: string) => text }
+const NODES = ['node-1', 'node-2', 'node-3']
+const ERRORS = readErrorPage()
+
+function service(
+  name: string,
+  { ip = '', annotations = {}, spec = {}, silence = [] as readonly string[] } = {},
+): KubeObject {
+  const [reason, message] = silence
+  const conditions = reason ? [{ type: 'metallb.io/Announced', status: 'False', reason, message }] : []
+  const status = { loadBalancer: { ingress: ip === '' ? [] : [{ ip }] }, conditions }
+  const sections = { spec: { type: 'LoadBalancer', ports: [{ port: 80 }], ...spec }, status }
+  return core('Service', name, sections, { namespace: 'shop', annotations })
+}
+
+const HEALTHY = [
+  ...NODES.map((name, at) => node(name, {}, { addresses: [{ type: 'InternalIP', address: `10.0.0.${at + 1}` }] })),
+  pool('lan', ['192.0.2.1-192.0.2.30']),
+  l2('lan', { ipAddressPools: ['lan'] }),
+  peer('tor', { myASN: 64_500, peerASN: 64_501, peerAddress: '10.0.0.254' }),
+  bgp('tor', { ipAddressPools: ['lan'] }),
+  service('web', { ip: '192.0.2.1' }),
+]
+
+/** What is wrong: objects, and what the API server says besides. */
+type Mistake = Readonly<{
+  objects?: readonly KubeObject[]
+  /** Nodes whose session is down. */
+  down?: readonly string[]
+  /** The state of the speaker's Pod, by node. */
+  pods?: Readonly<Record<string, string>>
+  /** Services with an event about a conflict for 192.0.2.1. */
+  conflicts?: readonly string[]
+  /** Conditions of node-1 and node-2, by code. */
+  conditions?: Readonly<Record<string, string>>
+  kubeProxy?: string
+}>
+
+const WHY = 'the router does not answer'
+const asksFor = (name: string) => ({ annotations: { 'metallb.io/address-pool': name } })
+const unheard = (name: string, ip: string) => {
+  const { reason, message } = noSession({ key: `shop/${name}` }, [{ node: 'node-2', peer: 'tor', why: WHY }])
+  return service(name, { ip, silence: [reason, message] })
+}
+const unadvertised = (name: string, ip: string) => {
+  return service(name, { ip, silence: ['noMatchingAdvertisement', `nothing is for shop/${name} and its pool dark`] })
+}
+
+/** Name, mistake, and each finding as `code: head`. */
+const MISTAKES: readonly (readonly [string, Mistake, readonly string[]])[] = [
+  ['nothing', {}, []],
+  [
+    'sessions are down, and nobody announces two Services',
+    { down: ['node-1', 'node-2'], objects: [unheard('a', '192.0.2.2'), unheard('b', '192.0.2.3')] },
+    ['noSession: node-1, node-2; BGPPeer tor; 2 Services: shop/a, shop/b'],
+  ],
+  [
+    'a node has no power, and its session says Established',
+    { objects: [node('node-3', {}, { conditions: [{ type: 'Ready', status: 'Unknown' }] })] },
+    ['nodeLost: node-3; BGPPeer tor'],
+  ],
+  [
+    'the image is missing on a node',
+    {
+      pods: { 'node-3': 'ImagePullBackOff' },
+      objects: [
+        service('c', {
+          ip: '192.0.2.4',
+          silence: ['speakerSilent', 'no speaker runs on node-3, where shop/c should be announced'],
+        }),
+      ],
+    },
+    ['speakerMissing: node-3; BGPPeer tor; shop/c'],
+  ],
+  ['another machine has an address', { conflicts: ['shop/web'] }, ['addressConflict: shop/web']],
+  [
+    'a deleted Service had a conflict',
+    { conflicts: ['shop/gone'], conditions: { addressConflict: '192.0.2.29: a station claims it' } },
+    [],
+  ],
+  [
+    'two Services ask for a pool that is not there',
+    { objects: ['d', 'e'].map((name) => service(name, asksFor('lam'))) },
+    ['unknownPool: 2 Services: shop/d, shop/e'],
+  ],
+  [
+    'nothing advertises a pool',
+    {
+      objects: [
+        pool('dark', ['198.51.100.1-198.51.100.9'], { autoAssign: false }),
+        unadvertised('f', '198.51.100.1'),
+        unadvertised('g', '198.51.100.2'),
+      ],
+    },
+    ['unadvertisedPool: 2 Services: shop/f, shop/g'],
+  ],
+  [
+    'a Service uses the address of another one',
+    { objects: [service('h', { ip: '192.0.2.5', spec: { externalIPs: ['192.0.2.20'] } })] },
+    ['externalIPIgnored: shop/h'],
+  ],
+  [
+    'two speakers report the same',
+    { conditions: { speakerRelayed: 'node-1 and node-2 reach each other only through node-3' } },
+    ['speakerRelayed: node-1, node-2'],
+  ],
+  [
+    'kube-proxy answers for every address',
+    { kubeProxy: 'mode: ipvs\nipvs:\n  strictARP: false\n' },
+    ['strictArpOff: '],
+  ],
+  [
+    'a node is excluded on purpose',
+    { objects: [node('node-4', { 'node.kubernetes.io/exclude-from-external-load-balancers': '' })] },
+    [],
+  ],
+]
+
+function clusterWith(mistakes: readonly Mistake[]): ClusterReader {
+  const stalled = new Map(mistakes.flatMap(({ pods = {} }) => Object.entries(pods)))
+  const sessions = NODES.map((name): SessionRow => {
+    const isDown = mistakes.some(({ down }) => down?.includes(name))
+    const state = isDown ? { state: 'Active', message: WHY } : { state: 'Established', message: '' }
+    return { node: name, peer: 'tor', router: '10.0.0.254', vrf: '', bfd: 'N/A', ...state }
+  })
+  const message = 'station 02:00:00:00:00:01 claims the address 192.0.2.1 as well'
+  const conditions = mistakes
+    .flatMap((one) => Object.entries(one.conditions ?? {}))
+    .map(([code, text]) => ({ type: `metallb.io/${code}`, status: 'True', message: text }))
+  const kubeProxy = () => mistakes.map((one) => one.kubeProxy ?? '').join('')
+  const running = NODES.filter((name) => !stalled.has(name))
+  return {
+    ...NO_CLUSTER,
+    speakers: () => Promise.resolve(new Map(running.map((name) => [name, { drainsOnCordon: false }]))),
+    stalled: () => Promise.resolve(stalled),
+    sessions: () => Promise.resolve(sessions),
+    conflicts: () =>
+      Promise.resolve(
+        mistakes
+          .flatMap(({ conflicts = [] }) => conflicts)
+          .map((key) => ({ service: key, message, since: null, lastSeen: null })),
+      ),
+    states: () =>
+      Promise.resolve(
+        NODES.slice(0, 2).map((name) => ({ metadata: { name: `speaker-${name}` }, status: { conditions } })),
+      ),
+    installation: () => Promise.resolve({ barred: () => null, kubeProxy, oldKinds: () => [], uncalled: () => null }),
+  }
+}
+
+/** Asks all commands about everything, compares their answers, and returns the findings. */
+async function agreed(mistakes: readonly Mistake[]): Promise<readonly Finding[]> {
+  const api = new MemoryObjects()
+  api.apply(...HEALTHY, ...mistakes.flatMap(({ objects = [] }) => objects))
+  const client = api.open()
+  const common = { namespace: 'metallb-system', classes: [], fillDefaults: true, clock: systemClock }
+  const controller = new Controller({ source: client, sink: client, log: createLog('none'), ...common })
+  await controller.start()
+  const sources = {
+    view: controller.view,
+    cluster: clusterWith(mistakes),
+    leader: () => 'controller-7c9f6d5b4-x2x8k',
+    nowMs: 0,
+    history: { mentioning: () => [] },
+  }
+  const [status, doctor] = [await statusOf(sources), await doctorOf(sources)]
+  const things = [
+    ...status.services.flatMap(({ service: name, addresses }) => [
+      ['service', name, `Service ${name}`],
+      ...addresses.map((ip) => ['address', ip, `Service ${name}`]),
+    ]),
+    ...status.nodes.map(({ name }) => ['node', name, `Node ${name}`]),
+    ...status.pools.map(({ name }) => ['pool', name, `IPAddressPool ${name}`]),
+    ['peer', 'tor', 'BGPPeer tor'],
+  ]
+  const answers = await Promise.all(things.map(([kind = '', name = '']) => explain(sources, { kind, name, nowMs: 0 })))
+  await controller.stop()
+
+  const printed = [screenOf(status, LAYOUT), reportOf(doctor, LAYOUT)]
+  for (const { text, status: exit } of printed) {
+    assert.equal(exit, status.findings.length > 0 ? 1 : 0)
+    const words = text.replaceAll(/\s+/g, ' ')
+    for (const { message, code } of status.findings)
+      assert.equal(words.split(`${message} (${code})`).length, 2, `${message} once in\n${text}`)
+  }
+  for (const [at, answer] of answers.entries()) {
+    const own = status.findings.filter(({ concerns }) => concerns?.includes(things[at]?.[2] ?? ''))
+    assert.ok(own.length === 0 || answer.isTrouble, `${answer.name} has trouble`)
+    const text = textOf(answer, ERRORS.get(answer.code ?? '') ?? [], LAYOUT)
+    const told = new Set(answer.findings.map((one) => JSON.stringify(one)))
+    assert.ok(told.isSupersetOf(new Set(own.map((one) => JSON.stringify(one)))), answer.name)
+    assert.ok(told.isSubsetOf(new Set(status.findings.map((one) => JSON.stringify(one)))), answer.name)
+    assert.equal(answer.isTrouble, told.size > 0)
+    for (const { code } of own) assert.ok(text.includes(code), `${code} in\n${text}`)
+    printed.push({ text, status: 0 })
+  }
+  assert.deepEqual(
+    printed.flatMap(({ text }) => text.split('\n')).filter(({ length }) => length > 80),
+    [],
+  )
+  return status.findings
+}
+
+for (const [name, mistake, expected] of MISTAKES) {
+  test(`one truth: ${name}`, async () => {
+    assert.deepEqual(
+      (await agreed([mistake])).map((one) => `${one.code}: ${headOf(one)}`),
+      expected,
+    )
+  })
+}
+
+test('one truth: each two mistakes together, and all at once', async () => {
+  const all = MISTAKES.map(([, mistake]) => mistake)
+  for (const [at, one] of all.entries()) for (const other of all.slice(at + 1)) await agreed([one, other])
+  assert.ok((await agreed(all)).length > 5)
+})
+
+test('the state of the Pod says what mends a missing speaker', async () => {
+  const [found] = await agreed([{ pods: { 'node-3': 'ImagePullBackOff' } }])
+  assert.match(found?.message ?? '', /ImagePullBackOff: load the image on node-3/)
+})
