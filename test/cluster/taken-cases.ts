@@ -131,8 +131,13 @@ test('a Service that has the gateway keeps it, and the command of status gives i
   const [row] = listAt(asked('status'), 'services')
   assert.deepEqual([textAt(row, 'state'), listAt(row, 'addresses')], ['taken', [GATEWAY]])
   const [, command = ''] = textAt(row, 'message').split(': run ')
-  const [copied = ''] = /^ +kubectl .* patch service (?:.*\\\n)*.*/m.exec(typed(`${LAUNCHER} status --run-dir ${RUN}`)) ?? []
-  assert.ok(listAt(asked('doctor'), 'findings').some((one) => textAt(one, 'code') === 'addressTaken' && textAt(one, 'fix') === command))
+  const [copied = ''] =
+    /^ +kubectl .* patch service (?:.*\\\n)*.*/m.exec(typed(`${LAUNCHER} status --run-dir ${RUN}`)) ?? []
+  assert.ok(
+    listAt(asked('doctor'), 'findings').some(
+      (one) => textAt(one, 'code') === 'addressTaken' && textAt(one, 'fix') === command,
+    ),
+  )
   assert.match(typed(copied), /patched/)
   assert.equal(await addressOf('web', GATEWAY), '192.168.1.4')
 })

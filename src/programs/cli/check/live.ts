@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `metallb check --cluster`: judges files as a change of what runs in a cluster. */
 
+import { warning } from '../../../advice/warnings/subject.ts'
 import { hasCode } from '../../../kube/api.ts'
 import { CONFIGURATION, NAMESPACES, NODES, SECRETS, SERVICE_CIDRS, SERVICES } from '../../../kube/resource.ts'
 import { type KubeObject, keyOfObject, keyOfRef } from '../../../lib/object.ts'
@@ -11,7 +12,6 @@ import { parseService } from '../../../model/service.ts'
 import { askFor, listLive } from '../../controller/webhooks/admit.ts'
 import { lossesBy } from '../../controller/webhooks/losses.ts'
 import { openApi } from '../../daemon/open-api.ts'
-import { warning } from '../../../advice/warnings/subject.ts'
 import { type CollectOptions, collectProblems } from './collect.ts'
 
 export type LiveObjects = Readonly<{ objects: readonly KubeObject[]; namespace: string }>

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `metallb peers`: the BGP sessions of the speaker on this node, or of all nodes. */
+
+import type { StatusDocument } from '../../../advice/status-document.ts'
 import { nearest } from '../../../lib/nearest.ts'
 import { writeText } from '../../../lib/output.ts'
 import { listAt, textAt } from '../../../lib/unchecked.ts'
-import type { StatusDocument } from '../../../advice/status-document.ts'
 import { columns } from '../../daemon/text-table.ts'
 import { askController } from '../ask-daemon.ts'
 import type { AskingFlags } from '../asking-flags.ts'

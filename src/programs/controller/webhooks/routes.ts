@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import { isDeepStrictEqual } from 'node:util'
+import { type Occupied, overlapWarnings } from '../../../advice/warnings/overlaps.ts'
 import type { WebhookRoute } from '../../../kube/admission.ts'
 import type {
   AdmissionRequest,
@@ -16,7 +17,6 @@ import type { Compute } from '../../../lib/turns.ts'
 import { validateStructure } from '../../../manifests/schema.ts'
 import { unknownAnnotations } from '../../../model/annotations.ts'
 import { convertPeer, PEER_V1BETA1, PEER_V1BETA2 } from '../../../model/convert-peer.ts'
-import { type Occupied, overlapWarnings } from '../../../advice/warnings/overlaps.ts'
 import { admit, describe } from './admit.ts'
 import type { ObjectChange } from './losses.ts'
 import { RULES, type Rule } from './rules.ts'
