@@ -43,10 +43,10 @@ test-matrix: packages-test native ## Run the cluster tests with each version of 
 check: native ## Run the quick stages of make test: types, lint, format, generated files, rules and unit tests
 	@node tools/test.ts quick
 
-bench: packages-test native ## Measure the figures of docs/performance.md and compare them with their bounds (BENCH=--record adds them there)
+bench: packages-test native ## Measure the figures of docs/dev/benchmarks.md and compare them with their bounds (BENCH=--record adds them there)
 	@node test/bench/run.ts $(BENCH)
 
-bench-cluster: packages-test native ## Measure 2,000 and 10,000 Services, and a fleet of ten clusters, with real API servers (BENCH=--record adds the figures to docs/performance.md)
+bench-cluster: packages-test native ## Measure 2,000 and 10,000 Services, and a fleet of ten clusters, with real API servers (BENCH=--record adds the figures to docs/dev/benchmarks.md)
 	@tools/build-kubernetes >/dev/null
 	@test/bench-cluster/run $(BENCH)
 

@@ -66,7 +66,7 @@ These fields of a Service also matter:
 | field of \`spec\` | meaning |
 |---|---|
 | \`type\` | Only Services of type \`LoadBalancer\` get an address. |
-| \`loadBalancerClass\` | Services of another class are left to [another load balancer](guides/distributions.md#two-load-balancers). |
+| \`loadBalancerClass\` | Services of another class are left to [another load balancer](guides/install.md#two-load-balancers). |
 | \`externalTrafficPolicy\` | With \`Local\`, only nodes with a Pod of the Service announce it, and Pods see the address of the client. With \`Cluster\`, the default, any node does, and Pods see the address of a node. |
 | \`ipFamilyPolicy\` | With \`PreferDualStack\` or \`RequireDualStack\`, the Service gets an IPv4 and an IPv6 address of one pool. |
 | \`loadBalancerIP\` | The same as the annotation \`loadBalancerIPs\` with one address. Deprecated in Kubernetes. |

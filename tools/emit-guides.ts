@@ -35,7 +35,7 @@ works with the change that the table names. If a block is **refused**, the table
 each guide. The last column links to the tests that show the outcome, and says what they use.
 `
 
-/** docs/guides-tested.md */
+/** docs/dev/guides-tested.md */
 export function emitGuides(): string {
   const guides = GUIDES.map((title, guide) => {
     const blocks = BLOCKS.filter(([id]) => id.startsWith(`${guide}.`))
@@ -51,5 +51,5 @@ function linkTo(id: string, place: Place): string {
   if (typeof place === 'object' && 'not' in place) return place.not
   const file = fileOf(id, place) ?? ''
   const [, name = file] = Object.entries(TRIED_WITH).find(([beginning]) => file.startsWith(beginning)) ?? []
-  return `[${name}](../${file})`
+  return `[${name}](../../${file})`
 }

@@ -11,7 +11,7 @@ const ROOT = join(import.meta.dirname, '..')
 const TYPES = 'src/model/resources.generated.ts'
 const SCHEMAS = 'src/manifests/crd-schemas.generated.ts'
 const PAGE = 'docs/configuration.md'
-const GENERATED = [TYPES, SCHEMAS, PAGE, 'docs/guides-tested.md']
+const GENERATED = [TYPES, SCHEMAS, PAGE, 'docs/dev/guides-tested.md']
 
 function generate(root: string, ...options: string[]): { status: number | null; output: string } {
   const argv = [join(ROOT, 'tools/generate.ts'), '--root', root, ...options]

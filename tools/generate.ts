@@ -24,7 +24,7 @@ function generate(root: string): ReadonlyMap<string, string> {
     ['src/model/resources.generated.ts', emitTypes(crds, BANNER)],
     ['src/manifests/crd-schemas.generated.ts', emitSchemas(crds, BANNER)],
     ['docs/configuration.md', emitConfiguration(crds, readFileSync(join(root, 'docs/configuration.yaml'), 'utf8'))],
-    ['docs/guides-tested.md', emitGuides()],
+    ['docs/dev/guides-tested.md', emitGuides()],
   ])
 }
 

@@ -20,7 +20,7 @@ export function oldNode(pinned: string): string[] {
   const answer: string | string[] = JSON.parse(stdout) // no list if there is only one
   const newest = newestOf([answer].flat())
   if (newest === pinned) return []
-  return [`the images contain Node ${pinned}, and ${newest} is there; see "Security updates" in docs/guides/release.md`]
+  return [`the images contain Node ${pinned}, and ${newest} is there; see "Security updates" in docs/dev/release.md`]
 }
 
 /** The libraries are those of this machine, and for the other one the newest of Debian. */

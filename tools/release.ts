@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * `make release`: all that a maintainer publishes, in build/release/ (docs/guides/release.md says what each file is for).
+ * `make release`: all that a maintainer publishes, in build/release/ (docs/dev/release.md says what each file is for).
  * REGISTRY is where the images will be pushed to, and stands in the manifests and in the chart. Without it they name
  * images that are on the nodes already. The same commit gives the same files, to the byte.
  */
@@ -105,7 +105,7 @@ function main(registry: string): void {
   const warnings = [...writeNotes(), ...differentLibraries(contents), ...uncommittedChanges(), ...oldNode(NODE)]
   writeChecksums()
   for (const warning of warnings) process.stderr.write(`release: warning: ${warning}\n`)
-  process.stdout.write(`${VERSION} is in build/release/; docs/guides/release.md says how to publish it\n`)
+  process.stdout.write(`${VERSION} is in build/release/; docs/dev/release.md says how to publish it\n`)
 }
 
 main(process.env['REGISTRY'] || LOCAL)

@@ -32,7 +32,7 @@ test('runs are recorded newest first, below the words of the page', () => {
   const run = { machine: '2 cores', figures: [figure(12.345, 150)] }
   const once = withRun('', { ...run, date: '2026-01-01', commit: 'aaa' })
   const twice = withRun(once, { ...run, date: '2026-01-02', commit: 'bbb' })
-  assert.deepEqual(twice.match(/^#.*$/gm), ['# Performance', '## 2026-01-02, bbb', '## 2026-01-01, aaa'])
+  assert.deepEqual(twice.match(/^#.*$/gm), ['# Runs of the benchmarks', '## 2026-01-02, bbb', '## 2026-01-01, aaa'])
   assert.match(once, /\n\| ready \| 12\.3 ms \| ≤ 150 ms \|\n$/)
   assert.ok(twice.endsWith(once.slice(once.indexOf('## '))))
 })

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Figures as people read them, on the terminal and in docs/performance.md. */
+/** Figures as people read them, on the terminal and in docs/dev/benchmarks.md. */
 import type { Figure } from './figure.ts'
 
 /** Where and when figures were measured. `machine` is a kind, never a name. */
@@ -7,7 +7,7 @@ export type Run = Readonly<{ date: string; commit: string; machine: string; figu
 
 const OF_RUNS = /(?:, )?(?:best|worst) of \d+ runs$/
 
-const HEAD = `# Performance
+const HEAD = `# Runs of the benchmarks
 
 \`make bench\` and \`make bench-cluster\` measure these figures. With \`BENCH=--record\` they add a run to the top of this
 page. Smaller figures are better. A run fails if a figure is above its bound. \`make test\` allows twice the bound,
@@ -70,7 +70,7 @@ export function report(figures: readonly Figure[], tolerance: number): string {
   return [...lines, ...rule, `${bounded.length - beyond} within bounds, ${beyond} beyond`, ''].join('\n')
 }
 
-/** docs/performance.md with this run on top of the others; `page` is '' where there is none yet. */
+/** docs/dev/benchmarks.md with this run on top of the others; `page` is '' where there is none yet. */
 export function withRun(page: string, run: Run): string {
   const text = page === '' ? HEAD : page
   const newest = text.indexOf('\n## ')

@@ -2,7 +2,7 @@
 /**
  * `make bench`: every *.bench.ts beside this file, and the exit status 1 if a figure is beyond its bound.
  * `--tolerance 2` allows twice the bound, and `--brief` measures for less long; `--record` adds the run to
- * docs/performance.md; names pick benches; `--folder bench-cluster` takes those of another folder of test/.
+ * docs/dev/benchmarks.md; names pick benches; `--folder bench-cluster` takes those of another folder of test/.
  */
 import { execFileSync, fork } from 'node:child_process'
 import { existsSync, globSync, readFileSync, writeFileSync } from 'node:fs'
@@ -15,7 +15,7 @@ import { bestOf, isBeyond, isWorthAnotherRun, report, withRun } from './report.t
 
 const ROOT = join(import.meta.dirname, '../..')
 const RUNS = 3
-const PAGE = join(ROOT, 'docs/performance.md')
+const PAGE = join(ROOT, 'docs/dev/benchmarks.md')
 
 const { values: flags, positionals: names } = parseArgs({
   options: {

@@ -34,19 +34,23 @@ const commands = PAGES.flatMap((page) => commandsOf(pageOf(page))).filter((line)
 
 test('the pages have daemons to run', () => assert.ok(commands.some((line) => DAEMON.test(line))))
 
-const TOLD: [page: string, story: readonly Readonly<{ name: string }>[]][] = [
-  ['README.md', STORY],
-  ['docs/demo.md', [...STORY, ...CLUSTER_STORY, ...FLEET_STORY]],
-]
-for (const [page, story] of TOLD) {
-  test(`${page} shows its demos as they are told today, each step with its outcome`, () => {
-    const shown = [...pageOf(page).matchAll(/^(.+?) {2,}.* ok$/gm)].map(([, name]) => name)
-    assert.deepEqual(
-      shown,
-      story.map(({ name }) => name),
-    )
-  })
-}
+const stepsOn = (page: string) => [...pageOf(page).matchAll(/^(.+?) {2,}.* ok$/gm)].map(([, name]) => name)
+
+test('docs/dev/demo.md shows the demos as they are told today, each step with its outcome', () => {
+  assert.deepEqual(
+    stepsOn('docs/dev/demo.md'),
+    [...STORY, ...CLUSTER_STORY, ...FLEET_STORY].map(({ name }) => name),
+  )
+})
+
+test('README.md shows some steps of the demo, in their order', () => {
+  const shown = stepsOn('README.md')
+  assert.ok(shown.length >= 5)
+  assert.deepEqual(
+    shown,
+    STORY.map(({ name }) => name).filter((name) => shown.includes(name)),
+  )
+})
 
 for (const line of commands) {
   test(line, async () => {

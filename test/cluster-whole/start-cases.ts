@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A new user with a cluster types what docs/start.md says. */
 import assert from 'node:assert/strict'
-import { readFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, rmSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { before, test } from 'node:test'
 import { run } from '../../lab/command.ts'
@@ -18,11 +18,15 @@ const ROOT = join(import.meta.dirname, '../..')
 const NGINX = 'docker.io/library/nginx:1.14.2'
 
 let cluster: WholeCluster
+/** In the user's PATH. */
+let bin = ''
 before(async () => {
   const directory = sandboxDirectory()
   assert(directory, 'this is run by start.long.test.ts, in a sandbox')
   await settleIn()
   process.channel?.unref() // the launcher may wait for us, not we for it
+  bin = join(directory, 'user')
+  mkdirSync(bin)
   const archives = [await nginxImage(directory, NGINX)]
   cluster = await buildWholeCluster(directory, (line) => process.stdout.write(`${line}\n`), { archives })
 })
@@ -30,18 +34,44 @@ before(async () => {
 test('its commands lead to an address that answers', async () => {
   const page = readFileSync(join(ROOT, 'docs/start.md'), 'utf8')
   const [, section = ''] = /^## You have a cluster$([\s\S]*?)^## /m.exec(page) ?? []
-  // The nodes have the images already.
-  const typed = commandsOf(section).filter((line) => !/^(?:make|ctr) /.test(line))
+  const [loop = ''] = /^for [^]*?^done$/m.exec(section) ?? []
+  await copyImages(loop)
+  // The nodes have the images already, and this machine keeps its own /usr/local/bin.
+  const lines = commandsOf(section.replace(loop, '')).filter((line) => !line.startsWith('make '))
+  const typed = lines.map((line) => line.replace(/^sudo (cp .*) \/usr\/local\/bin\/$/, `$1 ${bin}`))
   assert.match(typed.at(-1) ?? '', /^curl /)
   for (const line of typed) {
     process.stdout.write(`$ ${line}\n${line.startsWith('curl ') ? await visit(line) : await type(line)}`)
   }
+  assert.match(await until(status, () => 'the plugin does not say that all is fine', PATIENCE_MS), /1 announced/)
 })
+
+test('the first command of docs/help.md needs no plugin', async () => {
+  rmSync(join(bin, 'kubectl-metallb'))
+  const [first = ''] = commandsOf(readFileSync(join(ROOT, 'docs/help.md'), 'utf8'))
+  assert.match(await type(first), /1 announced/)
+})
+
+/** Undefined while something needs attention. */
+const status = () => type('kubectl metallb status').catch(() => undefined)
+
+/** The nodes have no sshd, so this `ssh` prints where it was sent and what it was given. */
+async function copyImages(loop: string): Promise<void> {
+  const files = 'mkdir -p build/image; for name in controller speaker; do echo $name > build/image/$name.tar; done'
+  const sent = await type(`cd ${bin}; ${files}; ssh() { echo "$1 $(cat)"; }\n${loop}`)
+  const nodes = await type('kubectl get nodes -o wide --no-headers')
+  const addresses = [...nodes.matchAll(/ (\d+\.\d+\.\d+\.\d+) /g)].map(([, address]) => address)
+  assert.ok(addresses.length > 1)
+  assert.deepEqual(
+    sent.trimEnd().split('\n'),
+    addresses.flatMap((address) => [`root@${address} controller`, `root@${address} speaker`]),
+  )
+}
 
 /** Runs a line in the checkout, as a user whose kubectl knows the cluster. */
 async function type(line: string): Promise<string> {
   const { kubectl, kubeconfig } = cluster.server
-  const path = [kubectl, helmProgram()].map((file) => dirname(file)).join(':')
+  const path = [bin, dirname(kubectl), dirname(helmProgram())].join(':')
   const env = ['env', `--chdir=${ROOT}`, `PATH=${path}:${process.env['PATH']}`, `KUBECONFIG=${kubeconfig}`]
   return await run([...env, 'sh', '-c', line])
 }

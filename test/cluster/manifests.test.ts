@@ -2,7 +2,7 @@
 /** deploy/manifests as kubectl takes them, both forms of them, on a real API server. */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { parseAllDocuments } from 'yaml'
@@ -11,7 +11,6 @@ import { type ApiServer, startApiServer } from '../../lab/cluster/api-server.ts'
 import { CRDS } from '../../lab/cluster/apply.ts'
 import { serviceAccount } from '../../lab/cluster/credentials.ts'
 import { fieldAt } from '../../lab/cluster/field.ts'
-import { scratchDirectory } from '../../lab/cluster/scratch.ts'
 import { render } from '../../tools/chart.ts'
 import { testStolenTokens } from './stolen-tokens.ts'
 
@@ -120,12 +119,8 @@ test('every Pod has the seccomp profile of its runtime', () => {
   )
 })
 
-test('the kustomization in the guide to monitoring gives each alert a link that a browser can open', () => {
-  const guide = readFileSync(join(ROOT, 'docs/guides/monitoring.md'), 'utf8')
-  const [, kustomization = ''] = /```yaml\n(# kustomization\.yaml\n[^]*?)```/.exec(guide) ?? []
-  const directory = scratchDirectory('kustomization')
-  symlinkSync(ROOT, join(directory, 'metallb-ts'))
-  writeFileSync(join(directory, 'kustomization.yaml'), kustomization)
+test('the kustomization in examples/monitoring gives each alert a link that a browser can open', () => {
+  const directory = join(ROOT, 'examples/monitoring')
   const alerts = /^ *(?:- )?alert: (\w+)$/gm
   const names = [...readFileSync(join(FOLDER, 'monitoring/monitoring.yaml'), 'utf8').matchAll(alerts)]
   const links = [...kubectl('kustomize', directory).matchAll(/runbook_url: (\S+)$/gm)].map(([, link = '']) => link)

@@ -79,9 +79,8 @@ test('a line that promtool does not understand is said, so that the test above m
   assert.match(stderr, /error while linting/)
 })
 
-test('Prometheus without the operator finds Pods with either kind of address, as the guide configures it', () => {
-  const guide = readFileSync(join(import.meta.dirname, '../../docs/guides/monitoring.md'), 'utf8')
-  const [, text = ''] = /```yaml\n(scrape_configs:[^]*?)```/.exec(guide) ?? []
+test('Prometheus without the operator finds Pods with either kind of address, as the example configures it', () => {
+  const text = readFileSync(join(import.meta.dirname, '../../examples/monitoring/prometheus.yml'), 'utf8')
   const [{ kubernetes_sd_configs: _, ...job }] = parse(text).scrape_configs
   const found = ['192.0.2.1', '2001:db8::1'].map((address) => {
     const annotations = { prometheus_io_scrape: 'true', prometheus_io_port: '7472' }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What clients notice of failures is what docs/failure-scenarios.md says, and that describes all of them. */
+/** What clients notice of failures is what docs/dev/failures-measured.md says, and that describes all of them. */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'

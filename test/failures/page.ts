@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What was measured, judged by what was promised, and as the table of docs/failure-scenarios.md. */
+/** What was measured, judged by what was promised, and as the table of docs/dev/failures-measured.md. */
 import { anchorsOf } from '../rules/links.ts'
 import type { Notice, Seen, Way } from './notice.ts'
 import type { Promised, Scenario } from './scenarios.ts'

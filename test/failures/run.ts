@@ -5,7 +5,7 @@ import { buildTool } from '../lab/wire-namespace.ts'
 import type { Measured } from './page.ts'
 import type { Played } from './play.ts'
 
-export const PAGE = join(import.meta.dirname, '../../docs/failure-scenarios.md')
+export const PAGE = join(import.meta.dirname, '../../docs/dev/failures-measured.md')
 
 /**
  * Plays the scenarios with the API server away for so many seconds in one of them. Throws where a story goes otherwise

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The failures that docs/failure-scenarios.md describes, in its order. The document has a heading of the same words for
+ * The failures that docs/dev/failures-measured.md describes, in its order. The document has a heading of the same words for
  * each of them. What is promised are the words of a widely used guide to MetalLB's high availability, or our own.
  */
 import { apiServerIsAway, controllersCrash, etcdIsRestored, withBackup } from './cluster-stories.ts'
@@ -62,9 +62,9 @@ const HELD = { BGP: { guide: 'after the hold time', mostMs: 3000 } }
 /** Up to a second of it passes until the client's kernel uses its other cable. */
 const DETOUR = { BGP: { guide: 'traffic moves to other routers', mostMs: 2000 } }
 
-const MAINTENANCE = '[Drain the node](guides/maintenance.md)'
+const MAINTENANCE = '[Drain the node](../guides/maintenance.md)'
 /** Of the alert with this name. */
-const runbook = (alert: string) => `[${alert}](runbooks/${alert}.md)`
+const runbook = (alert: string) => `[${alert}](../runbooks/${alert}.md)`
 
 export const SCENARIOS: readonly Scenario[] = [
   { title: 'A speaker stops', help: MAINTENANCE, promised: FAILOVER, story: speakerStops },
@@ -77,13 +77,13 @@ export const SCENARIOS: readonly Scenario[] = [
   },
   {
     title: 'All speakers are upgraded',
-    help: '[Upgrade](guides/upgrade.md)',
+    help: '[Upgrade](../guides/upgrade.md)',
     promised: both('addresses stay available', 0),
     story: speakersAreUpgraded,
   },
   {
     title: 'All nodes are upgraded',
-    help: '[Maintenance](guides/maintenance.md)',
+    help: '[Maintenance](../guides/maintenance.md)',
     promised: both('addresses stay available', 0),
     story: nodesAreUpgraded,
   },
@@ -102,7 +102,7 @@ export const SCENARIOS: readonly Scenario[] = [
   { title: 'A node dies', help: runbook('MetalLBSpeakerDown'), promised: FAILOVER, story: nodeDies },
   {
     title: 'A node dies, without BFD',
-    help: '[BFD](guides/bgp.md#fast-failure-detection)',
+    help: '[BFD](../guides/bgp.md#fast-failure-detection)',
     promised: HELD,
     story: nodeDies,
     around: withoutBfd,
@@ -130,7 +130,7 @@ export const SCENARIOS: readonly Scenario[] = [
   { title: 'A cable loses packets', help: MAINTENANCE, promised: both('', null), story: cableIsBad },
   {
     title: 'A switch forgets MAC addresses',
-    help: '[Repeat the announcement](guides/layer2.md#switches-that-forget)',
+    help: '[Repeat the announcement](../guides/layer2.md#switches-that-forget)',
     promised: UNNOTICED,
     story: switchForgets,
   },

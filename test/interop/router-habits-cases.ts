@@ -139,7 +139,7 @@ test('the node gets another address: the router drops the old next hop long befo
   assert.match(scene.logOf(speaker), new RegExp(`session down: this node no longer has the address ${us}`))
 })
 
-test('the guide has a row for each of these routers', () => {
-  const guide = readFileSync(join(ROOT, 'docs/guides/routers.md'), 'utf8')
+test('docs/dev/routers-tested.md has a row for each of these routers', () => {
+  const guide = readFileSync(join(ROOT, 'docs/dev/routers-tested.md'), 'utf8')
   for (const { title } of [...REPLAYED, ...WITH_FRR]) assert.ok(guide.includes(`\n| ${title} |`), title)
 })

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Routers that cannot be installed, with the habits that public documents show; docs/guides/routers.md names the
+ * Routers that cannot be installed, with the habits that public documents show; docs/dev/routers-tested.md names the
  * documents. They show which capabilities a router has, and not its bytes: those follow the RFCs. Assumed for all: the
  * order of capabilities and messages, IPv6 beside IPv4, a password, and that communities are taken.
  */

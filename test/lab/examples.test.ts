@@ -195,6 +195,8 @@ test('bgp-multi-router: the second router is told a longer path, the inner one a
 test('no example is left out', () => {
   const directories = readdirSync(EXAMPLES, { withFileTypes: true }).filter((entry) => entry.isDirectory())
   tried.add('helm') // values and installations, which test/build/chart.test.ts renders
+  tried.add('istio') // test/worlds/guide-outputs.test.ts compares its weights
+  tried.add('monitoring') // manifests.test.ts and promtool.test.ts in test/cluster/ use it
   tried.add('failover-test') // test/cluster/drain-cases.ts runs it
   assert.deepEqual([...tried].toSorted(), directories.map(({ name }) => name).toSorted())
 })

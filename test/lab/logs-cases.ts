@@ -14,7 +14,7 @@ import { BASICS, buildStage } from '../../lab/stage.ts'
 import { until } from '../../lab/wait.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
-const GUIDE = readFileSync(join(ROOT, 'docs/guides/troubleshooting.md'), 'utf8')
+const GUIDE = readFileSync(join(ROOT, 'docs/dev/samples.md'), 'utf8')
 /** The Pods that the guide names, by the logs of the lab. */
 const PODS = {
   controller: 'controller-7c9f6d5b4-x2x8k',

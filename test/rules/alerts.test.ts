@@ -45,8 +45,8 @@ test('each runbook belongs to an alert, and names all that lead to it', () => {
   }
 })
 
-test('the guide has a row for each alert, with a link to its runbook', () => {
-  const rows = [...read('docs/guides/monitoring.md').matchAll(/^\| \[`(\w+)`\]\(\.\.\/(runbooks\/\w+\.md)\) \|/gm)]
+test('the page for help lists each alert, with a link to its runbook', () => {
+  const rows = [...read('docs/help.md').matchAll(/\[(MetalLB\w+)\]\((runbooks\/\w+\.md)\)/g)]
   const listed = rows.map(([, name, page]) => `${name} docs/${page}`)
   const installed = alerts.map(({ name, runbook }) => `${name} ${runbook}`)
   assert.deepEqual(listed.toSorted(), [...new Set(installed)].toSorted())

@@ -66,6 +66,7 @@ const CASES: [string, string, RegExp | null][] = [
   ['an unknown program', 'frobnicate now', /frobnicate is no command/],
   ['the second of two', 'cd x && make coffee', /no target coffee/],
   ['the end of a pipe', 'make test | frobnicate', /frobnicate is no command/],
+  ['the head of a loop', 'for node in a b; do', null],
   ['a remark', 'make test # or make coffee', null],
 ]
 for (const [name, line, expected] of CASES) {

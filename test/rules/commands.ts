@@ -10,10 +10,12 @@ export type Known = Readonly<{
 
 const FENCE = /^[ \t]*```(\w*)[^\n]*\n([\s\S]*?)^[ \t]*```/gm
 const SHELLS = new Set(['sh', 'bash', 'shell'])
+/** The head and the end of a loop. Its body has lines of its own. */
+const LOOP = /^(?:for \w+ in .*|do|done)$/
 const METALLB = new Set(['bin/metallb', './bin/metallb', 'dist/metallb', './dist/metallb', 'metallb'])
 /** Programs of the system that pages may use; their arguments are theirs to judge. */
 const SYSTEM = new Set(
-  'apt-get base64 cat cd cosign cp ctr curl cut echo git grep gunzip helm ip jq kill kubectl ls mkdir nft node npm nsenter ping skopeo sleep sort sysctl tail tcpdump tee watch'.split(
+  'apt-get base64 cat cd cosign cp ctr curl cut echo git grep gunzip helm ip jq kill kubectl ls mkdir nft node npm nsenter ping skopeo sleep sort ssh sysctl tail tcpdump tee watch'.split(
     ' ',
   ),
 )
@@ -44,6 +46,7 @@ export function commandProblems(line: string, known: Known): string[] {
 function partProblems(part: string, known: Known): string[] {
   const words = part.split(/\s+/).filter((word) => !/^[A-Z_]+=/.test(word))
   if (words[0] === 'sudo') words.shift()
+  if (LOOP.test(part)) return []
   const [program = '', ...args] = words
   const files = args.filter((arg) => OWN_FILE.test(arg) && !known.exists(arg))
   return [...files.map((file) => `there is no ${file}`), ...programProblems(program, args, known)]

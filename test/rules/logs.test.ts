@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What the programs print. The guide to troubleshooting lists keys that log lines have. That all lines keep to them is checked by
+ * What the programs print. docs/logs.md lists keys that log lines have. That all lines keep to them is checked by
  * their type.
  */
 import assert from 'node:assert/strict'
@@ -18,7 +18,7 @@ test('the programs print by writeText() and show() alone', () => {
 })
 
 test('the guide explains keys of the log that there are, and all that are about objects and reasons', () => {
-  const [, section = ''] = read('docs/guides/troubleshooting.md').split('\n| key | contains |\n')
+  const [, section = ''] = read('docs/logs.md').split('\n| key | contains |\n')
   const [table = ''] = section.split('\n\n')
   const explained = table.split('\n').flatMap((row) => {
     const [, names = ''] = row.split('|')

@@ -12,14 +12,13 @@ import { fieldAt, listAt } from '../../src/lib/unchecked.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 
-/** Guides, with the number of files and of commands that each shows. */
-const GUIDES: readonly (readonly [name: string, files: number, commands: number])[] = [
-  ['dry-run', 4, 4],
-  ['zones', 1, 4],
-  ['routers', 1, 1],
+/** Pages, with the number of files and of commands that each shows. */
+const PAGES: readonly (readonly [name: string, files: number, commands: number])[] = [
+  ['docs/guides/dry-run', 1, 1],
+  ['test/worlds/outputs', 5, 8],
 ]
-for (const [name, ...expected] of GUIDES) {
-  const guide = readFileSync(join(ROOT, `docs/guides/${name}.md`), 'utf8')
+for (const [name, ...expected] of PAGES) {
+  const guide = readFileSync(join(ROOT, `${name}.md`), 'utf8')
   const blocks = [...guide.matchAll(/^```(\w+)\n(.*?)^```$/gms)].map(([, language, text = '']) => ({ language, text }))
   const files = blocks.flatMap(({ text }) => {
     const file = /^# (\S+\.yaml)\n/.exec(text)?.[1]
@@ -51,30 +50,29 @@ for (const [name, ...expected] of GUIDES) {
 
 const documentsOf = (text: string) => parseAllDocuments(text).map((document): unknown => document.toJS())
 
-test('the manifests of zones.md are those of its examples', () => {
-  const examples = ['zones/layer2', 'zones-bgp/bgp'].flatMap((name) =>
-    documentsOf(readFileSync(join(ROOT, `examples/${name}.yaml`), 'utf8')),
-  )
+test('the manifest of zones.md is that of its example', () => {
+  const examples = documentsOf(readFileSync(join(ROOT, 'examples/zones/layer2.yaml'), 'utf8'))
   const guide = readFileSync(join(ROOT, 'docs/guides/zones.md'), 'utf8')
   const shown = [...guide.matchAll(/^```yaml\n(apiVersion.*?)^```$/gms)].flatMap(([, text = '']) => documentsOf(text))
-  assert.equal(shown.length, 3)
+  assert.equal(shown.length, 1)
   for (const manifest of shown) assert.ok(examples.some((example) => isDeepStrictEqual(example, manifest)))
 })
 
 test('the configurations of routers.md have the list that the command prints', () => {
   const guide = readFileSync(join(ROOT, 'docs/guides/routers.md'), 'utf8')
   const [, cluster = ''] = /^```yaml\n(.*?)^```$/ms.exec(guide) ?? []
-  // FRR's lines are there three times: for FRR, for IOS-XE, and as the output of the command.
-  for (const [router, count] of Object.entries({ frr: 3, cisco: 3, bird: 1 })) {
+  // IOS-XE takes the lines of FRR.
+  for (const router of ['frr', 'cisco', 'bird']) {
     const args = ['prefix-list', '-', '-o', router]
     const { stdout } = spawnSync(join(ROOT, 'bin/metallb'), args, { input: cluster, encoding: 'utf8' })
-    assert.equal(guide.split(stdout).length - 1, count, router)
+    assert.equal(guide.split(stdout).length - 1, 1, router)
   }
 })
 
-test('istio.md has the same weights for a GlobalService, which is valid, and for Istio', () => {
-  const guide = readFileSync(join(ROOT, 'docs/guides/istio.md'), 'utf8')
-  const [ours = '', theirs = ''] = [...guide.matchAll(/^```yaml\n(.*?)^```$/gms)].map(([, text]) => text)
+test('examples/istio has the same weights for a GlobalService, which is valid, and for Istio', () => {
+  const [ours = '', theirs = ''] = ['global-service', 'mesh'].map((name) =>
+    readFileSync(join(ROOT, `examples/istio/${name}.yaml`), 'utf8'),
+  )
   const checked = spawnSync(join(ROOT, 'bin/metallb'), ['check', '-'], { input: ours, encoding: 'utf8' })
   assert.equal(checked.status, 0, checked.stdout)
   const weights = listAt(documentsOf(ours)[0], 'spec', 'clusters').map((one) => [

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The guide docs/guides/troubleshooting.md shows what the commands print today, about the cluster that is made here. */
+/** docs/dev/samples.md shows what the commands print today, about the cluster that is made here. */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -18,7 +18,7 @@ import { screenOf } from '../status/screen.ts'
 import { readErrorPage } from './main.ts'
 import { textOf } from './text.ts'
 
-const GUIDE = readFileSync(join(import.meta.dirname, '../../../../docs/guides/troubleshooting.md'), 'utf8')
+const GUIDE = readFileSync(join(import.meta.dirname, '../../../../docs/dev/samples.md'), 'utf8')
 const STARTED_MS = Date.parse('2027-03-01T09:00:00Z')
 const ASKED_MS = STARTED_MS + 300_000
 const clock: Clock = { monotonicMs: () => 0, wallMs: () => STARTED_MS, after: () => ({ cancel: () => {} }) }
