@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Everything that is checked in a running cluster, in the order of `metallb doctor`. */
+
 import { Fault } from '../lib/fault.ts'
 import { conditionOf } from '../lib/object.ts'
 import { textAt } from '../lib/unchecked.ts'
 import { OTHER_LOAD_BALANCER } from './codes.ts'
 import { type Finding, findingIn } from './finding.ts'
 import { strictArpFlaw } from './kube-proxy.ts'
+import { deadAmong, unreachedIn, writerOf } from './liveness.ts'
 import { CONDITION_PREFIX, NODE_CODES, type NodeCode, TORN_CODES } from './node-codes.ts'
 import { problemFindings } from './problem-findings.ts'
 import { nodeFlaw, serviceFinding, sessionFinding } from './row-findings.ts'
@@ -88,8 +90,13 @@ export const CHECKS: readonly Check[] = [
   {
     group: 'nodes',
     title: 'all nodes are alive, and a speaker runs on each',
-    find({ overview: { nodes }, namespace }) {
-      const found = nodes.flatMap((node) => nodeFlaw(node, namespace) ?? [])
+    find({ overview: { nodes }, namespace, subject: { draft } }) {
+      const ads = [...draft.l2, ...draft.bgp].map(({ advertisement }) => advertisement)
+      // A node on which nothing is to be announced needs no speaker's Pod.
+      const meant = nodes.filter(
+        ({ name, speaker, pod }) => speaker !== false || pod !== undefined || ads.some((ad) => ad.nodes.has(name)),
+      )
+      const found = meant.flatMap((node) => nodeFlaw(node, namespace) ?? [])
       return found.length > 0 || nodes.every(({ speaker }) => speaker !== null) ? found : unread('Pods')
     },
   },
@@ -126,16 +133,19 @@ function unread(what: string): never {
   throw new Fault({ code: 'unread' }, `the ${what} of the cluster could not be read`)
 }
 
-/** What the speakers have found on their nodes. A speaker that no longer runs cannot take its words back. */
+/** What the speakers have found on their nodes. */
 function onNodes(group: Check['group'], title: string, ...codes: readonly NodeCode[]): Check {
   const find = ({ states, overview }: Snapshot): readonly Finding[] => {
-    const dead = new Set(overview.nodes.flatMap(({ name, ready, pod }) => (ready && pod === undefined ? [] : name)))
+    const dead = deadAmong(overview.nodes)
     return (states ?? unread('ConfigurationStates')).flatMap((state) => {
-      const node = textAt(state, 'metadata', 'name').replace(/^speaker-/, '')
+      const node = writerOf(state)
       return (dead.has(node) ? [] : codes).flatMap((code) => {
         const condition = conditionOf(state, `${CONDITION_PREFIX}${code}`)
-        const known = { code, severity: NODE_CODES[code], concerns: [`Node ${node}`] }
-        return condition['status'] === 'True' ? findingIn(textAt(condition, 'message'), known) : []
+        const sentence = textAt(condition, 'message')
+        const missed = unreachedIn(sentence)
+        // That others miss a dead speaker is no cause of its own.
+        if (condition['status'] !== 'True' || (missed.length > 0 && missed.every((one) => dead.has(one)))) return []
+        return findingIn(sentence, { code, severity: NODE_CODES[code], concerns: [`Node ${node}`] })
       })
     })
   }

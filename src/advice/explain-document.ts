@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The document `explain` (`/api/v1/explain?kind=service&name=default/web`): why one thing is as it is. Plain JSON. */
-import type { Finding } from './finding.ts'
+import type { Finding, Remedy } from './finding.ts'
 
 export const EXPLAINED_KINDS = ['service', 'address', 'pool', 'peer', 'node'] as const
 export type ExplainedKind = (typeof EXPLAINED_KINDS)[number]
@@ -29,8 +29,11 @@ export type ExplainDocument = Readonly<{
   steps: readonly ExplainStep[]
   /** What the controller did about it, the oldest first. It remembers some of its last decisions. */
   history: readonly Readonly<{ at: string; message: string }>[]
-  /** The smallest change that helps, which was tried in memory; null if nothing has to change, or none was found. */
-  remedy: Remedy | null
+  /**
+   * The smallest change that helps, which was tried in memory; null if nothing has to change, or none was found.
+   * `addresses`: those that the Service has afterwards.
+   */
+  remedy: (Remedy & Readonly<{ addresses: readonly string[] }>) | null
 }>
 
 export type ExplainStep = Readonly<{ title: string; facts: readonly Fact[] }>
@@ -41,15 +44,4 @@ export type Fact = Readonly<{
   /** What it is about, such as the name of a pool or of nodes; '' for the subject of the question. */
   about: string
   text: string
-}>
-
-export type Remedy = Readonly<{
-  /** Commands for a shell, in order. */
-  commands: readonly string[]
-  /** What to check before, as sentences. */
-  cautions: readonly string[]
-  /** The addresses that the Service has afterwards. */
-  addresses: readonly string[]
-  /** A node that announces them afterwards; null: none, for lack of an endpoint. */
-  announcer: string | null
 }>

@@ -2,22 +2,26 @@
 /** Something in the cluster that has to be mended, and what mends it: the one type for all who find and all who show. */
 import type { Problem } from '../lib/problem.ts'
 
-export type Finding = Readonly<{
-  /** Explained in docs/errors.md. */
-  code: string
-  severity: Problem['severity']
-  /** One sentence. If no command mends it, the sentence also says what to do. */
+export type Remedy = Readonly<{
+  /** What people should know. If no command mends it, this also says what to do. */
   message: string
-  /** The command that mends it; '' if there is none. */
+  /** The commands that mend it, for a shell; '' if there are none. */
   fix: string
-  /** The objects that it is about, each as kind and name: `Service shop/web`, `Node node-1`, `BGPPeer tor`. */
-  concerns?: readonly string[]
-  /** The group of the check that found it, which is its section on a screen. */
-  group?: string
 }>
 
+export type Finding = Remedy &
+  Readonly<{
+    /** Explained in docs/errors.md. */
+    code: string
+    severity: Problem['severity']
+    /** The objects that it is about, each as kind and name: `Service shop/web`, `Node node-1`, `BGPPeer tor`. */
+    concerns?: readonly string[]
+    /** The group of the check that found it, which is its section on a screen. */
+    group?: string
+  }>
+
 /** Returns the finding that a sentence of a condition or an event stands for. */
-export function findingIn(sentence: string, known: Omit<Finding, 'message' | 'fix'>): Finding {
+export function findingIn(sentence: string, known: Omit<Finding, keyof Remedy>): Finding {
   return { ...known, ...splitSentence(known.code, sentence) }
 }
 
@@ -48,7 +52,7 @@ function some(names: readonly string[]): string {
 export const BEFORE_COMMAND = ': run '
 
 /** Returns the finding as one sentence. */
-export function sentenceFor({ message, fix }: Pick<Finding, 'message' | 'fix'>): string {
+export function sentenceFor({ message, fix }: Remedy): string {
   return fix === '' ? message : `${message}${BEFORE_COMMAND}${fix}`
 }
 
@@ -66,7 +70,7 @@ const COMMANDS: Readonly<Record<string, RegExp>> = {
  * Splits such a sentence again. It may come from a node in wrong hands, or quote a tenant, and people run the command. So
  * only what we would say about this code is one.
  */
-export function splitSentence(code: string, sentence: string): Pick<Finding, 'message' | 'fix'> {
+export function splitSentence(code: string, sentence: string): Remedy {
   const at = sentence.lastIndexOf(BEFORE_COMMAND)
   const fix = sentence.slice(at + BEFORE_COMMAND.length)
   return at >= 0 && COMMANDS[code]?.test(fix) ? { message: sentence.slice(0, at), fix } : { message: sentence, fix: '' }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the configuration of kube-proxy means for addresses that are announced on Layer 2. */
-import type { Finding } from './finding.ts'
+import type { Remedy } from './finding.ts'
 
 /** Where kubeadm keeps the configuration. Distributions without this ConfigMap set flags, which nobody can read here. */
 export const KUBE_PROXY = { namespace: 'kube-system', name: 'kube-proxy' } as const
@@ -17,7 +17,7 @@ const WRONG =
   'kube-proxy is in IPVS mode without strictARP, so every node answers ARP requests for the address of every Service'
 
 /** Returns what is wrong with this KubeProxyConfiguration (YAML); null if nothing is. '' is no configuration. */
-export function strictArpFlaw(text: string): Pick<Finding, 'message' | 'fix'> | null {
+export function strictArpFlaw(text: string): Remedy | null {
   if (valueOf('mode', text) !== 'ipvs' || valueOf('strictARP', text) === 'true') return null
   if (text.includes('strictARP: false')) return { message: WRONG, fix: CURE }
   const message = `${WRONG}; set ipvs.strictARP to true in ConfigMap kube-proxy of kube-system, and restart kube-proxy`

@@ -37,7 +37,21 @@ export function sessionFinding(row: SessionRow, ofNode: Finding | null): Finding
   const concerns = [`Node ${node}`, `BGPPeer ${peer}`]
   if (state === UNKNOWN_STATE && ofNode) return { ...ofNode, concerns }
   // Without the state, which alternates between attempts to connect.
-  const down = `the session with ${router}${vrf === '' ? '' : ` in VRF ${vrf}`} is down`
+  const down = `the session with ${router}${vrf === '' ? '' : ` in VRF ${vrf}`} is ${state === UNKNOWN_STATE ? 'in an unknown state' : 'down'}`
   const why = message || 'check the BGPPeer, and the configuration of the router'
   return { code: 'noSession', severity: 'error', message: `${down}: ${why}`, fix: '', concerns }
+}
+
+/** Why a node announces nothing, where somebody wants that. */
+export function intentionsOf({ excluded, leaving, drained }: NodeRow): readonly string[] {
+  return [
+    ...(excluded ? ['is excluded by its label'] : []),
+    ...(leaving === null ? [] : ['is about to leave']),
+    ...(drained === null ? [] : [`is drained (${drained})`]),
+  ]
+}
+
+/** Whether nothing keeps the node from announcing. */
+export function canAnnounce(row: NodeRow): boolean {
+  return row.ready && row.speaker !== false && !row.networkUnavailable && intentionsOf(row).length === 0
 }

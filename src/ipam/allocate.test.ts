@@ -653,7 +653,7 @@ const REFUSED: [
     { pools: [four], others: [service('a')] },
     ip('198.51.100.0'),
     'addressInUse',
-    `can't change sharing key for "default/web", address also in use by default/a: 198.51.100.0 is shared only by Services with equal annotation metallb.io/allow-shared-ip`,
+    `198.51.100.0 belongs to default/a: free it there, ask for another address, or share it with an equal annotation metallb.io/allow-shared-ip`,
     'four',
   ],
   [
@@ -661,7 +661,7 @@ const REFUSED: [
     { pools: [four], others: [service('a', shared('k'))] },
     ip('198.51.100.0'),
     'addressInUse',
-    `can't change sharing key for "default/web", address also in use by default/a: 198.51.100.0 is shared only by Services with equal annotation metallb.io/allow-shared-ip`,
+    `198.51.100.0 belongs to default/a: free it there, ask for another address, or share it with an equal annotation metallb.io/allow-shared-ip`,
     'four',
   ],
   [
@@ -705,5 +705,5 @@ test('a crowd of users is not listed whole', () => {
   const crowd = Array.from({ length: 9 }, (_, i) => service(`s${i}`, { ...shared('k'), ...ports(`TCP/${i + 1}`) }))
   const found = ask({ pools: [four], others: crowd }, ip('198.51.100.0'))
   assert.ok(!found.ok)
-  assert.match(found.refusal.message, /in use by default\/s0,default\/s1,default\/s2:/)
+  assert.match(found.refusal.message, /belongs to default\/s0, default\/s1, default\/s2:/)
 })

@@ -205,13 +205,11 @@ export function addressTaken(
     return { code: 'portInUse', message }
   }
   const { users, theirs } = conflict
-  const found = `can't change sharing key for "${service}", address also in use by ${users.join(',')}`
   if (terms.sharingKey === '' || theirs.sharingKey === '') {
-    return {
-      code: 'addressInUse',
-      message: `${found}: ${address} is shared only by Services with equal ${SHARING_ANNOTATION}`,
-    }
+    const cure = `free it there, ask for another address, or share it with an equal ${SHARING_ANNOTATION}`
+    return { code: 'addressInUse', message: `${address} belongs to ${users.join(', ')}: ${cure}` }
   }
+  const found = `can't change sharing key for "${service}", address also in use by ${users.join(',')}`
   if (terms.sharingKey !== theirs.sharingKey) {
     const message = `${found}: ${address} is shared under the key ${quote(theirs.sharingKey)}, not ${quote(terms.sharingKey)}`
     return { code: 'sharingKeyMismatch', message }

@@ -25,7 +25,8 @@ export async function openTcp(dial: TcpDial): Promise<TcpStream> {
   const socket = openSocket(dial, action)
   return new Promise((resolve, reject) => {
     const timer = setTimeout(() => {
-      const words = `no answer within ${timeoutMs} ms${dial.md5 === undefined ? '' : '; its password may be another one'}`
+      const password = dial.md5 === undefined ? 'a password that only the router has' : 'another password'
+      const words = `no answer within ${timeoutMs} ms; the cause may be a firewall, or ${password}`
       reject(new Fault<TcpFault>({ code: 'timeout' }, `cannot ${action}: ${words}`))
       socket.destroy()
     }, timeoutMs)

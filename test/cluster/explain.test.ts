@@ -85,10 +85,8 @@ for (const [name, wrong, why] of STORY) {
     assert.match(out.replaceAll(/\s+/g, ' '), why, err)
     assert.equal(status, 1)
     const { remedy } = JSON.parse((await run(SCRIPT, ...about, '-o', 'json')).out)
-    for (const command of remedy.commands) {
-      assert.ok(out.replaceAll(/\\\n|\s/g, '').includes(command.replaceAll(/\s/g, '')))
-      assert.deepEqual((await run('sh', '-c', command)).err, '')
-    }
+    const [, copied = ''] = /^WHAT HELPS\n([\s\S]*?)^ {2}[A-Z]/m.exec(out) ?? []
+    assert.deepEqual((await run('sh', '-c', copied)).err, '')
     assert.deepEqual([await addressOf(server, wrong.metadata.name)], remedy.addresses)
   })
 }

@@ -13,6 +13,21 @@ const OWNERS = { web: 'worker-1', api: 'worker-2', mail: 'worker-3', dns: 'worke
 /** A browser that read this as HTML would run it. */
 export const HOSTILE = `<img src=x onerror="document.title='run'">`
 
+const NO_IMAGE = {
+  phase: 'Pending',
+  conditions: [],
+  containerStatuses: [
+    {
+      name: 'speaker',
+      image: 'speaker',
+      imageID: '',
+      ready: false,
+      restartCount: 0,
+      state: { waiting: { reason: 'ImagePullBackOff' } },
+    },
+  ],
+}
+
 const asking = (name: string, annotations: Readonly<Record<string, string>>) => service(name, {}, { annotations })
 
 /** Fills the cluster, except for what needs addresses. */
@@ -32,10 +47,12 @@ export async function configure({ client }: ApiServer): Promise<void> {
     await createNode(client, name, { address: `10.0.0.${index + 1}` })
     await speakerOn(client, name)
   }
+  await createNode(client, 'worker-4', { address: '10.0.0.4' })
+  await speakerOn(client, 'worker-4', NO_IMAGE)
 }
 
 /** A Pod as the DaemonSet and the kubelet would have made it. */
-async function speakerOn(client: ApiClient, nodeName: string): Promise<void> {
+async function speakerOn(client: ApiClient, nodeName: string, status: object = {}): Promise<void> {
   const metadata = { name: `speaker-${nodeName}`, namespace: 'metallb-system', labels: { component: 'speaker' } }
   const spec = { nodeName, containers: [{ name: 'speaker', image: 'speaker' }] }
   const pod = { apiVersion: 'v1', kind: 'Pod', metadata, spec }
@@ -44,6 +61,7 @@ async function speakerOn(client: ApiClient, nodeName: string): Promise<void> {
     phase: 'Running',
     containerStatuses: [],
     conditions: [{ type: 'Ready', status: 'True' }],
+    ...status,
   })
 }
 
@@ -98,7 +116,7 @@ async function session(client: ApiClient, node: string, peer: string): Promise<v
   await client.create(object)
   const isDown = node === 'worker-2' && peer === 'tor-b'
   const state = isDown
-    ? { bgpStatus: 'Active', message: 'its password may be another one' }
+    ? { bgpStatus: 'Active', message: 'the cause may be a firewall, or another password' }
     : { bgpStatus: 'Established' }
   await client.patchStatus(object, {
     node,

@@ -88,6 +88,19 @@ test('the map shows the path of the selected Service, and which session is down'
   await page.close()
 })
 
+test('one cause is said once, with its Services, and a missing speaker with the state of its Pod', async () => {
+  const annotations = { 'metallb.io/address-pool': 'edge' }
+  for (const name of ['later', 'latest']) await server.client.create(service(name, {}, { annotations }))
+  const page = await opened(URL_OF_PAGE)
+  await page.locator('#answer li', { hasText: '3 Services: default/late, default/later, default/latest' }).waitFor()
+  await page.locator('#answer li', { hasText: 'ImagePullBackOff: load the image on worker-4' }).waitFor()
+  const words = await page.locator('main').innerText()
+  assert.equal(words.split('pool edge is full').length, 2)
+  assert.match(words, /worker-2; BGPPeer tor-b\s+the session with router is down: .*a firewall, or another password/)
+  await page.screenshot({ path: join(PICTURES, 'findings.png') })
+  await page.close()
+})
+
 test('a new Service appears by itself, also as a square of its pool', async () => {
   const page = await opened(URL_OF_PAGE)
   await page

@@ -118,13 +118,16 @@ async function announcedIs(words: RegExp): Promise<void> {
 test('a wrong password is named by an event of the BGPPeer, by its session, and by the Service', async () => {
   await apply(client, [secret('wrong'), pool('a', '192.0.2.0/24'), metallb('BGPAdvertisement', 'a', {})])
   await apply(client, [peer('password', {}), service('web'), endpointSlice('web', [NODE])])
-  await sessionIs('password', /"Active".*its password may be another one/)
-  await said('password', /^node "node-1" has no BGP session with peer "password": .*its password may be another one$/)
+  await sessionIs('password', /"Active".*the cause may be a firewall, or another password/)
+  await said(
+    'password',
+    /^node "node-1" has no BGP session with peer "password": .*the cause may be a firewall, or another password$/,
+  )
   await announcedIs(
     /^False noSession no router is sent the routes of default\/web: node-1 has no session with BGPPeer /,
   )
   const shown = await kubectl('-n', 'metallb-system', 'describe', 'bgppeer', 'password')
-  assert.match(shown, /Warning +BGPSessionDown .* its password may be another one/)
+  assert.match(shown, /Warning +BGPSessionDown .* the cause may be a firewall, or another password/)
   const [head = '', row = ''] = (await kubectl('-n', 'metallb-system', 'get', 'bgpsessionstates')).split('\n')
   assert.deepEqual(head.split(/ +/), ['NAME', 'NODE', 'PEER', 'VRF', 'BGP', 'BFD'])
   assert.match(row, /^node-1-password-\S+ +node-1 +10\.0\.0\.2 +Active +N\/A$/)

@@ -169,7 +169,7 @@ const FAULTS: readonly (readonly [string, Parameters<typeof openTcp>[0], string,
     'a password, and nobody listens',
     { to: here, md5: 'x', timeoutMs: 100 },
     'timeout',
-    /within 100 ms; its password may be another one$/,
+    /within 100 ms; the cause may be a firewall, or another password$/,
   ],
 ]
 for (const [name, dial, code, message] of FAULTS) {

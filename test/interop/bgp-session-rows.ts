@@ -208,7 +208,7 @@ export const ROWS: readonly Row[] = [
     asn: 64_521,
     peer: ({ theirs4 }) => ({ myASN: 64_500, peerASN: 64_521, peerAddress: theirs4, password: 'ours' }),
     neighbor: () => ({ remoteAs: 64_500 }),
-    refused: /no answer within .* its password may be another one/,
+    refused: /no answer within .* the cause may be a firewall, or another password/,
   },
   {
     name: 'their-as',

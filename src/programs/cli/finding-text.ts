@@ -4,27 +4,34 @@ import { concerned, type Finding, headOf } from '../../advice/finding.ts'
 import { printable } from '../daemon/text-table.ts'
 import { type Layout, wrapped } from './layout.ts'
 
+/** What needs attention: a headline, which may be '', sentences about it, and a command after its label. */
+export type Item = Readonly<{
+  head: string
+  sentences: readonly string[]
+  run?: readonly [label: string, command: string]
+}>
+
 /** Of one section or check. If 2,000 things are wrong, the first ones tell why. */
-const MOST_FINDINGS = 8
+const MOST_ITEMS = 8
 const INDENT = 6
 
-/** The lines of some findings. `head` says what a finding is about; `indent` is that of this first line. */
-export function findingLines(
-  findings: readonly Finding[],
-  { width, paint }: Layout,
-  { indent = 2, head = headOf }: Readonly<{ indent?: number; head?: (finding: Finding) => string }> = {},
-): readonly string[] {
-  const lines = findings.slice(0, MOST_FINDINGS).flatMap((finding) => {
-    const { message, code, fix } = finding
-    const about = printable(head(finding))
-    const where = concerned(finding, 'Node').length > 0 && !fix.startsWith('kubectl') ? ' there' : ''
-    return [
-      ...(about === '' ? [] : wrapped(about, { width, indent }).map((line) => paint('bad', line))),
-      ...wrapped(printable(`${message} (${code})`), { width, indent: INDENT }),
-      ...(fix === '' ? [] : [`${' '.repeat(INDENT)}run${where}:`, ...commandLines(fix, { width, indent: INDENT + 2 })]),
-    ]
-  })
-  const left = findings.length - MOST_FINDINGS
+/** Returns the finding as people read it. */
+export function itemOf(finding: Finding): Item {
+  const { message, code, fix } = finding
+  const label = concerned(finding, 'Node').length > 0 && !fix.startsWith('kubectl') ? 'run there:' : 'run:'
+  return { head: headOf(finding), sentences: [`${message} (${code})`], ...(fix !== '' && { run: [label, fix] }) }
+}
+
+/** The lines of the first items; `indent` is that of their headlines. Text from the cluster cannot control the terminal. */
+export function itemLines(items: readonly Item[], { width, paint }: Layout, indent = 2): readonly string[] {
+  const lines = items
+    .slice(0, MOST_ITEMS)
+    .flatMap(({ head, sentences, run }) => [
+      ...(head === '' ? [] : wrapped(printable(head), { width, indent }).map((line) => paint('bad', line))),
+      ...sentences.flatMap((sentence) => wrapped(printable(sentence), { width, indent: INDENT })),
+      ...(run ? [' '.repeat(INDENT) + run[0], ...commandLines(run[1], { width, indent: INDENT + 2 })] : []),
+    ])
+  const left = items.length - MOST_ITEMS
   return left > 0 ? [...lines, `${' '.repeat(indent)}and ${left} more: -o json has all`] : lines
 }
 

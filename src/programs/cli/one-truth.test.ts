@@ -57,6 +57,7 @@ type Mistake = Readonly<{
   kubeProxy?: string
 }>
 
+const MISSED = 'no speaker answers on node-3; check that it runs'
 const WHY = 'the router does not answer'
 const asksFor = (name: string) => ({ annotations: { 'metallb.io/address-pool': name } })
 const unheard = (name: string, ip: string) => {
@@ -84,6 +85,7 @@ const MISTAKES: readonly (readonly [string, Mistake, readonly string[]])[] = [
     'the image is missing on a node',
     {
       pods: { 'node-3': 'ImagePullBackOff' },
+      conditions: { speakerUnreached: MISSED },
       objects: [
         service('c', {
           ip: '192.0.2.4',
@@ -92,6 +94,11 @@ const MISTAKES: readonly (readonly [string, Mistake, readonly string[]])[] = [
       ],
     },
     ['speakerMissing: node-3; BGPPeer tor; shop/c'],
+  ],
+  [
+    'a node has no power, and Kubernetes does not know it yet',
+    { conditions: { speakerUnreached: MISSED } },
+    ['speakerUnreached: node-1, node-2', 'noSession: node-3; BGPPeer tor'],
   ],
   ['another machine has an address', { conflicts: ['shop/web'] }, ['addressConflict: shop/web']],
   [

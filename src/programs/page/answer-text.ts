@@ -22,23 +22,11 @@ export function explanation(document: ExplainDocument): readonly Child[] {
     ...(facts.length > 0 ? [faint(facts.join(', '))] : []),
     ...findingText(document.findings.filter((finding) => finding.code !== code)),
     ...(remedy
-      ? [
-          element('h3', {}, 'What would help'),
-          element('pre', { tabindex: '0' }, remedy.commands.join('\n')),
-          faint(outcomeOf(remedy)),
-          ...remedy.cautions.map((text) => element('p', {}, text)),
-        ]
+      ? [element('h3', {}, 'What would help'), element('pre', { tabindex: '0' }, remedy.fix), faint(remedy.message)]
       : []),
     ...steps.flatMap(stepText),
     ...(past.length > 0 ? stepText({ title: 'History', facts: past }) : []),
   ]
-}
-
-function outcomeOf({ addresses, announcer }: NonNullable<ExplainDocument['remedy']>): string {
-  const held = addresses.length === 0 ? '' : `It would then have ${addresses.join(' and ')}`
-  const said =
-    announcer === null ? held : `${held || 'It would be announced'}${held ? ', announced' : ''} by ${announcer}`
-  return `Tried in memory. ${said === '' ? '' : `${said}.`}`
 }
 
 function stepText({ title, facts }: ExplainStep): readonly Child[] {

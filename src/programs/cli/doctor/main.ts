@@ -7,7 +7,7 @@ import { printable } from '../../daemon/text-table.ts'
 import { askController } from '../ask-daemon.ts'
 import type { ScreenFlags } from '../asking-flags.ts'
 import { EXIT, json, type Printout } from '../exit.ts'
-import { findingLines } from '../finding-text.ts'
+import { itemLines, itemOf } from '../finding-text.ts'
 import { type Layout, show, terminalLayout, wrapped } from '../layout.ts'
 
 const INDENT = 6
@@ -62,7 +62,7 @@ function linesOf(
   for (const one of fresh) shown.add(one)
   return [
     `  ${paint('bad', own.some(({ severity }) => severity === 'error') ? '✗' : '!')} ${title}`,
-    ...findingLines(fresh, layout, { indent: INDENT - 2 }),
+    ...itemLines(fresh.map(itemOf), layout, INDENT - 2),
     ...(earlier.size > 0 ? below(`see ${[...earlier].join(', ')} above`) : []),
   ]
 }

@@ -27,10 +27,9 @@ const FULL: ExplainDocument = {
   ],
   history: [{ at: '2026-12-21T11:50:00.123Z', message: 'Failed to allocate IP' }],
   remedy: {
-    commands: ["kubectl apply -f - <<'END'\nkind: IPAddressPool\nEND"],
-    cautions: ['Check the range first.'],
+    fix: "kubectl apply -f - <<'END'\nkind: IPAddressPool\nEND",
+    message: 'Check the range first.\nTried in memory: the Service then has 192.0.2.3, and node-1 announces it.',
     addresses: ['192.0.2.3'],
-    announcer: 'node-1',
   },
 }
 

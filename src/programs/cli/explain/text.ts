@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The document `explain` for people: the answer, what helps, and then how it came to this. */
 
-import type { ExplainDocument, ExplainStep, Fact, Remedy } from '../../../advice/explain-document.ts'
+import type { ExplainDocument, ExplainStep, Fact } from '../../../advice/explain-document.ts'
+import type { Remedy } from '../../../advice/finding.ts'
 import { printable } from '../../daemon/text-table.ts'
-import { commandLines, findingLines } from '../finding-text.ts'
+import { commandLines, itemLines, itemOf } from '../finding-text.ts'
 import { type Layout, wrapped } from '../layout.ts'
 import { roughlySince } from '../peers/elapsed.ts'
 
@@ -17,7 +18,7 @@ export function textOf(document: ExplainDocument, section: readonly string[], la
   const others = document.findings.filter((finding) => finding.code !== code)
   const parts = [
     headline.map((line) => paint(isTrouble ? 'bad' : 'good', line)),
-    ...(others.length === 0 ? [] : [[paint('title', 'TO BE MENDED'), ...findingLines(others, layout)]]),
+    ...(others.length === 0 ? [] : [[paint('title', 'TO BE MENDED'), ...itemLines(others.map(itemOf), layout)]]),
     ...(remedy ? [remedyLines(remedy, layout)] : []),
     ...steps.map((step) => stepLines(step, layout)),
     ...(history.length === 0 ? [] : [historyLines(document, layout)]),
@@ -48,22 +49,15 @@ function itemsOf(text: string): readonly string[] {
     .map((row) => row.slice(2, -2).replaceAll(' | ', ': '))
 }
 
-function remedyLines(
-  { commands, cautions, addresses, announcer }: Remedy,
-  { width, paint }: Layout,
-): readonly string[] {
-  const then = announcer === null ? '' : `, and ${announcer} announces it`
-  const sentences = [...cautions, `Tried in memory: the Service then has ${addresses.join(' and ')}${then}.`]
+/** Commands are not indented, and a manifest is not broken: a shell must find its end. */
+function remedyLines({ fix, message }: Remedy, { width, paint }: Layout): readonly string[] {
+  const copyable = (line: string) =>
+    line.startsWith('kubectl ') ? commandLines(line, { width, indent: 0 }) : printable(line)
   return [
     paint('title', 'WHAT HELPS'),
-    ...commands.flatMap((command) => copyableLines(command, width)),
-    ...sentences.flatMap((sentence) => wrapped(printable(sentence), { width, indent: 2 })),
+    ...fix.split('\n').flatMap(copyable),
+    ...message.split('\n').flatMap((sentence) => wrapped(printable(sentence), { width, indent: 2 })),
   ]
-}
-
-/** Not indented, and a manifest is not broken: a shell must find its end. */
-function copyableLines(command: string, width: number): readonly string[] {
-  return command.includes('\n') ? command.split('\n').map(printable) : commandLines(command, { width, indent: 0 })
 }
 
 function stepLines({ title, facts }: ExplainStep, layout: Layout): readonly string[] {

@@ -1,29 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The document `status` for people. */
-import { concerned, type Finding, headOf } from '../../../advice/finding.ts'
-import { nodeFlaw } from '../../../advice/row-findings.ts'
+
+import { concerned, type Finding } from '../../../advice/finding.ts'
+import { canAnnounce, intentionsOf } from '../../../advice/row-findings.ts'
 import {
   fillText,
   lookText,
-  type NodeRow,
   type PoolFill,
   type PoolRow,
   SERVICE_STATES,
   type StatusDocument,
 } from '../../../advice/status-document.ts'
-import { printable } from '../../daemon/text-table.ts'
-import { EXIT, type Printout } from '../exit.ts'
-import { findingLines } from '../finding-text.ts'
+import { type Printout } from '../exit.ts'
+import { type Item, itemOf } from '../finding-text.ts'
 import { type Layout, wrapped } from '../layout.ts'
 import { roughlySince } from '../peers/elapsed.ts'
-import { count, titleLine } from '../sections.ts'
+import { count, type ScreenSection, screenWith } from '../sections.ts'
 
+const FOLLOWS = '\nThe controller that answers does not lead and does not know who announces what.'
 const BAR_WIDTH = 20
 /** Services of several clusters that have a line of their own. */
 const MOST_SHARED = 8
 
-/** `rest` are lines about what needs no attention. The findings of the group with the same title come before them. */
-type Part = Readonly<{ title: string; summary: string; rest?: readonly string[] }>
+/** The items of a section are the findings of the group with its title. */
+type Part = Omit<ScreenSection, 'items'>
 
 /** Returns the screen, and status 1 if there is a finding. Text from the cluster cannot control the terminal. */
 export function screenOf(document: StatusDocument, layout: Layout): Printout {
@@ -34,33 +34,31 @@ export function screenOf(document: StatusDocument, layout: Layout): Printout {
   const others = [...groups].flatMap(([title, own]): Part | readonly Part[] => {
     return known.some((part) => part.title === title) ? [] : { title, summary: `${count(own.length, 'thing')} to mend` }
   })
-  const parts = [...others, ...known].toSorted((a, b) => Number(groups.has(b.title)) - Number(groups.has(a.title)))
-  const fitted = (line: string, indent: number) => {
-    const isShort = indent + line.length <= layout.width
-    return isShort ? ' '.repeat(indent) + printable(line) : wrapped(printable(line), { width: layout.width, indent })
-  }
-  const lines = parts.flatMap(({ title, summary, rest = [] }) => [
-    titleLine(title, summary, layout),
-    ...findingLines(groups.get(title) ?? [], layout, { head: (finding) => headWithState(finding, document) }),
-    ...rest.flatMap((line) => fitted(line, 2)),
-  ])
-  const text = [...headlines(document).flatMap((line) => fitted(line, 0)), '', ...lines, ''].join('\n')
-  return { text, status: document.findings.length > 0 ? EXIT.refused : EXIT.fine }
+  const { width } = layout
+  const fitted = (line: string) => (line.length + 2 <= width ? line : wrapped(line, { width: width - 2, indent: 0 }))
+  const sections = [...others, ...known].map(({ title, summary, rest = [] }) => {
+    const items = (groups.get(title) ?? []).map((finding) => itemWithState(finding, document))
+    return { title, summary, items, rest: rest.flatMap(fitted) }
+  })
+  return screenWith(
+    wrapped(headline(document), { width, indent: 0 }).join('\n') + (document.leads ? '' : FOLLOWS),
+    sections,
+    layout,
+  )
 }
 
-function headlines({ version, leader, leads, at }: StatusDocument): readonly string[] {
+function headline({ version, leader, at }: StatusDocument): string {
   const who = leader === null ? '' : `, led by ${leader}`
-  const line = `metallb-ts ${version}${who}, ${at.slice(0, 19).replace('T', ' ')} UTC`
-  return leads ? [line] : [line, 'The controller that answers does not lead and does not know who announces what.']
+  return `metallb-ts ${version}${who}, ${at.slice(0, 19).replace('T', ' ')} UTC`
 }
 
 /** A finding about one Service also says how that Service is, and since when. */
-function headWithState(finding: Finding, { services: rows, at }: StatusDocument): string {
+function itemWithState(finding: Finding, { services: rows, at }: StatusDocument): Item {
   const [only] = finding.concerns?.length === 1 ? concerned(finding, 'Service') : []
-  const row = rows.find(({ service }) => service === only)
-  if (!row) return headOf(finding)
+  const row = only === undefined ? undefined : rows.find(({ service }) => service === only)
+  if (!row) return itemOf(finding)
   const duration = row.since === null ? '' : ` for ${roughlySince(row.since, Date.parse(at))}`
-  return `${[row.service, ...row.addresses, row.state].join(' ')}${duration}`
+  return { ...itemOf(finding), head: `${[row.service, ...row.addresses, row.state].join(' ')}${duration}` }
 }
 
 function configuration({ heldBack, findings }: StatusDocument): Part | null {
@@ -105,22 +103,10 @@ function sessions({ sessions: rows }: StatusDocument): Part | null {
 }
 
 function nodes({ nodes: rows }: StatusDocument): Part {
-  const told = rows.map((row) => ({ row, intentions: intentionsOf(row) }))
-  const able = told.filter(({ row, intentions }) => intentions.length === 0 && nodeFlaw(row, '') === null)
-  return {
-    title: 'NODES',
-    summary: `${able.length} of ${rows.length} can announce`,
-    rest: told.flatMap(({ row, intentions }) => (intentions.length > 0 ? `${row.name} ${intentions.join(', ')}` : [])),
-  }
-}
-
-/** Why it announces nothing, where somebody wants that. */
-function intentionsOf({ excluded, leaving, drained }: NodeRow): readonly string[] {
-  return [
-    ...(excluded ? ['is excluded by its label'] : []),
-    ...(leaving === null ? [] : ['is about to leave']),
-    ...(drained === null ? [] : [`is drained (${drained})`]),
-  ]
+  const rest = rows.flatMap((row) =>
+    intentionsOf(row).length > 0 ? `${row.name} ${intentionsOf(row).join(', ')}` : [],
+  )
+  return { title: 'NODES', summary: `${rows.filter(canAnnounce).length} of ${rows.length} can announce`, rest }
 }
 
 function unchecked({ unchecked: rest }: StatusDocument): Part | null {

@@ -2,6 +2,7 @@
 /** Answers about addresses, pools, BGP peers and nodes. */
 
 import type { Fact } from '../../../advice/explain-document.ts'
+import { canAnnounce, intentionsOf } from '../../../advice/row-findings.ts'
 import { fillText, type ServiceRow, type SessionRow } from '../../../advice/status-document.ts'
 import { addressesOf } from '../../../ipam/address-lists.ts'
 import { parseIp } from '../../../lib/ip.ts'
@@ -11,7 +12,6 @@ import type { Pool } from '../../../model/pool.ts'
 import { classOf } from '../../../model/service.ts'
 import { list } from '../../../model/wording.ts'
 import type { Explanation, Sources } from './explain.ts'
-import { obstaclesOf } from './status.ts'
 
 const QUIET = { concerns: [], code: null, since: null, history: [], remedy: null } as const
 /** Services that a list names one by one. */
@@ -108,14 +108,15 @@ function sessionFact({ node, state, message }: SessionRow): Fact {
 /** Whether it may announce, and what it announces. */
 export function explainNode({ name }: Node, { status }: Sources): Explanation {
   const row = status.nodes.find((one) => one.name === name)
-  const flaws = row ? obstaclesOf(row) : []
+  const intentions = row ? intentionsOf(row) : []
+  const why = intentions.length === 0 ? '' : `: it ${list(intentions)}`
   const services = status.services.filter((one) => one.announcers?.some(({ node }) => node === name))
   const does = row?.announces
     ? `, and announces ${services.length === 1 ? '1 Service' : `${services.length} Services`}`
     : ''
   return {
     ...QUIET,
-    answer: flaws.length === 0 ? `it can announce${does}` : `nothing new is announced from it: it ${list(flaws)}`,
+    answer: row && canAnnounce(row) ? `it can announce${does}` : `nothing new is announced from it${why}`,
     concerns: [`Node ${name}`],
     steps: services.length === 0 ? [] : [{ title: 'Services', facts: serviceFacts(services) }],
   }

@@ -56,7 +56,7 @@ const ANSWERS: [string, string, boolean, RegExp][] = [
   ['pool', 'vpi', false, /did you mean vip\?$/],
   ['peer', 'tor', false, /^there is no BGPPeer in use with the name "tor", nor any other$/],
   ['node', 'node-1', true, /^it can announce$/],
-  ['node', 'node-2', true, /^nothing new is announced from it: it carries the label/],
+  ['node', 'node-2', true, /^nothing new is announced from it: it is excluded by its label/],
 ]
 for (const [kind, name, found, answer] of ANSWERS) {
   test(`${kind} ${name}`, async () => {

@@ -2,7 +2,7 @@
 /** Addresses that something else than a Service has, for the webhook of pools, `status`, `explain` and `doctor`. */
 
 import { quoted } from '../../../advice/edit.ts'
-import type { Finding } from '../../../advice/finding.ts'
+import type { Remedy } from '../../../advice/finding.ts'
 import { clusterNetworksIn, type Occupied } from '../../../advice/warnings/overlaps.ts'
 import { isOpen, requestOf } from '../../../ipam/request.ts'
 import { sentenceAbout, type TakenAddresses, unfitForPools, wronglyHeld } from '../../../ipam/taken.ts'
@@ -28,11 +28,7 @@ export async function occupiedIn(
 const CLEAR = quoted(JSON.stringify({ status: { loadBalancer: { ingress: null } } }))
 
 /** Why the Service should give up an address, and how; null if it has no taken address. */
-export function takenFlaw(
-  service: Service,
-  taken: TakenAddresses,
-  model: Model | null,
-): Pick<Finding, 'message' | 'fix'> | null {
+export function takenFlaw(service: Service, taken: TakenAddresses, model: Model | null): Remedy | null {
   const held = wronglyHeld(service, taken)
   if (!held) return null
   const { wanted } = requestOf(service, { poolAt: (ip) => model?.poolIndex.find(ip) })

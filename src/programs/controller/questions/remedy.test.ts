@@ -162,7 +162,7 @@ for (const [name, objects, expected, caution] of ROWS) {
     const rehearsal = new Rehearsal({ view, key: 'shop/web', endpoints, speakers: null })
     const remedy = await remedyFor(view, 'shop/web', rehearsal)
     await controller.stop()
-    assert.deepEqual(remedy?.commands ?? [], expected)
-    if (caution !== undefined) assert.deepEqual(remedy?.cautions, [caution])
+    assert.equal(remedy?.fix ?? '', expected.join('\n'))
+    if (caution !== undefined) assert.deepEqual(remedy?.message.split('\n').slice(0, -1), [caution])
   })
 }

@@ -2,7 +2,7 @@
 /** Finds the smallest change that gives a Service an address and a node that announces it, by trying. */
 
 import { commandOf, edited } from '../../../advice/edit.ts'
-import type { Remedy } from '../../../advice/explain-document.ts'
+import type { ExplainDocument } from '../../../advice/explain-document.ts'
 import { corrections, type Proposal, proposalsFor } from '../../../advice/proposals.ts'
 import { keyOfObject } from '../../../lib/object.ts'
 import { printable } from '../../daemon/text-table.ts'
@@ -20,7 +20,7 @@ export async function remedyFor(
   { services, configuration }: Pick<ControllerView, 'configuration' | 'services'>,
   key: string,
   rehearsal: Pick<Rehearsal, 'try'>,
-): Promise<Remedy | null> {
+): Promise<ExplainDocument['remedy']> {
   const entry = services.get(key)
   let now = await rehearsal.try([])
   if (!entry || !now) return null
@@ -41,13 +41,12 @@ export async function remedyFor(
   return chosen.length === 0 ? null : remedyOf(chosen, now)
 }
 
-function remedyOf(chosen: readonly Proposal[], { service, announcer }: Outcome): Remedy {
-  return {
-    commands: chosen.map(commandOf),
-    cautions: chosen.flatMap(({ caution }) => caution || []),
-    addresses: service.ingress.map(({ ip }) => ip),
-    announcer,
-  }
+function remedyOf(chosen: readonly Proposal[], { service, announcer }: Outcome): ExplainDocument['remedy'] {
+  const addresses = service.ingress.map(({ ip }) => ip)
+  const then = announcer === null ? '' : `, and ${announcer} announces it`
+  const outcome = `Tried in memory: the Service then has ${addresses.join(' and ')}${then}.`
+  const message = [...chosen.flatMap(({ caution }) => caution || []), outcome].join('\n')
+  return { message, fix: chosen.map(commandOf).join('\n'), addresses }
 }
 
 const DONE = 2

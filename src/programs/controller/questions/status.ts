@@ -5,7 +5,9 @@ import type { Snapshot } from '../../../advice/checks.ts'
 import { OTHER_LOAD_BALANCER } from '../../../advice/codes.ts'
 import { type Examination, examine } from '../../../advice/examine.ts'
 import { sentenceFor } from '../../../advice/finding.ts'
+import { sessionRows } from '../../../advice/liveness.ts'
 import { heardIn, liveReports, lookSummary, looksIn } from '../../../advice/looks.ts'
+import { canAnnounce } from '../../../advice/row-findings.ts'
 import type { AnnouncedBy } from '../../../advice/status-document.ts'
 import {
   type ConflictRow,
@@ -16,9 +18,7 @@ import {
   type PoolRow,
   SERVICE_STATES,
   type ServiceRow,
-  type SessionRow,
   type StatusDocument,
-  UNKNOWN_STATE,
 } from '../../../advice/status-document.ts'
 import type { PoolCounters } from '../../../ipam/ledger.ts'
 import { ADDRESS_TAKEN } from '../../../ipam/taken.ts'
@@ -120,29 +120,17 @@ async function overviewOf(
     nodes,
     pools: (configuration.model?.pools ?? []).map((pool) => poolRow(pool, view)),
     services,
-    sessions: sessions && sessionRows(sessions, nodes),
+    sessions: sessions && sessionRows(sessions, nodes, states ?? []),
     conflicts: conflicts && ownConflicts(conflicts, services),
     ...(look && { look }),
     globalServices: globalServices?.toSorted((a, b) => compareTexts(a.service, b.service)) ?? null,
   }
 }
 
-/** Those that are down first. A speaker that has lost its power or has crashed cannot take back "Established". */
-function sessionRows(reported: readonly SessionRow[], nodes: readonly NodeRow[]): readonly SessionRow[] {
-  const dead = new Set(nodes.flatMap(({ name, ready, pod }) => (ready && pod === undefined ? [] : name)))
-  const unknown = { state: UNKNOWN_STATE, bfd: 'N/A', message: 'its speaker does not report any more' }
-  const rows = reported.map((row) => (dead.has(row.node) ? { ...row, ...unknown } : row))
-  return rows.toSorted((a, b) => Number(isUp(a.state)) - Number(isUp(b.state)))
-}
-
 /** Conflicts about an address that the Service has: events outlive a Service, and a tenant may have made up others. */
 function ownConflicts(conflicts: readonly ConflictRow[], services: readonly ServiceRow[]): readonly ConflictRow[] {
   const held = new Map(services.map(({ service, addresses }) => [service, addresses]))
   return conflicts.filter(({ service, message }) => held.get(service)?.some((ip) => message.split(' ').includes(ip)))
-}
-
-function isUp(state: string): boolean {
-  return state === 'Established'
 }
 
 function heldBackParts({ held, problems }: ControllerView['configuration']): readonly HeldBackPart[] {
@@ -192,22 +180,8 @@ function nodeRows(
     }
   }
   return [...model.nodes.values()].map(rowOf).toSorted((a, b) => {
-    return Number(obstaclesOf(b).length > 0) - Number(obstaclesOf(a).length > 0) || compareTexts(a.name, b.name)
+    return Number(canAnnounce(a)) - Number(canAnnounce(b)) || compareTexts(a.name, b.name)
   })
-}
-
-/** Why a node announces nothing, or not for long, each as the end of a sentence about it. */
-export function obstaclesOf(row: NodeRow): readonly string[] {
-  const { ready, speaker, networkUnavailable, excluded, leaving, drained } = row
-  return [
-    ...(ready ? [] : ['is lost: Kubernetes does not hear from it']),
-    ...(row.outOfService ? ['is out of service, so it answers for no address on Layer 2'] : []),
-    ...(speaker === false ? ['has no running speaker'] : []),
-    ...(networkUnavailable ? ['has the condition NetworkUnavailable'] : []),
-    ...(excluded ? ['carries the label node.kubernetes.io/exclude-from-external-load-balancers'] : []),
-    ...(leaving === null ? [] : ['is about to leave']),
-    ...(drained === null ? [] : [`is drained (${drained})`]),
-  ]
 }
 
 /** One pool. The leader counts in its ledger; the others read what it has written into the pool. */

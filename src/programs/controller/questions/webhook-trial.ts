@@ -3,7 +3,7 @@
 import { type KubeApi, KubeFault } from '../../../kube/api.ts'
 import { COMMUNITIES, pathOf } from '../../../kube/resource.ts'
 import { listAt } from '../../../lib/unchecked.ts'
-import { CONFIGURATION_NAME, WEBHOOK_CONFIGURATIONS } from '../webhooks/injection.ts'
+import { CONFIGURATION_NAME, TRIAL_NAME, WEBHOOK_CONFIGURATIONS } from '../webhooks/injection.ts'
 
 const PATIENCE_MS = 3000
 const DENIED = 'denied the request'
@@ -21,7 +21,7 @@ export async function whyUncalled({ api, namespace }: Place): Promise<string | n
   const registered = await api.request({ method: 'GET', path: pathOf(WEBHOOK_CONFIGURATIONS), query })
   if (listAt(registered, 'items').length === 0) return null
   const { group, version, kind } = COMMUNITIES
-  const metadata = { name: 'metallb-doctor', namespace }
+  const metadata = { name: TRIAL_NAME, namespace }
   const body = {
     apiVersion: `${group}/${version}`,
     kind,

@@ -58,3 +58,6 @@ function callsIn({ kind, spec, ...object }: KubeObject): readonly unknown[] {
   const isWebhook = fieldAt(spec, 'conversion', 'strategy') === 'Webhook'
   return isWebhook ? [fieldAt(spec, 'conversion', 'webhook')] : []
 }
+
+/** Name of the wrong object with which a controller tries the webhooks, in a dry run. */
+export const TRIAL_NAME = 'metallb-doctor'

@@ -18,6 +18,7 @@ import { validateStructure } from '../../../manifests/schema.ts'
 import { unknownAnnotations } from '../../../model/annotations.ts'
 import { convertPeer, PEER_V1BETA1, PEER_V1BETA2 } from '../../../model/convert-peer.ts'
 import { admit, describe } from './admit.ts'
+import { TRIAL_NAME } from './injection.ts'
 import type { ObjectChange } from './losses.ts'
 import { RULES, type Rule } from './rules.ts'
 
@@ -106,6 +107,7 @@ type Decided = Readonly<{ rule: Rule; request: AdmissionRequest; verdict: Admiss
 function report(log: Log, { rule, request, verdict }: Decided): void {
   const { object, oldObject, operation } = request
   const { name = '', namespace = '' } = (object ?? oldObject)?.metadata ?? {}
+  if (name === TRIAL_NAME && rule.resource.kind === 'Community') return // every ten seconds while somebody watches the page
   const what = { object: `${rule.resource.kind}/${namespace}/${name}`, details: { operation } }
   const subject = rule.isBgp ? 'bgp object' : 'object'
   if (verdict.refusal) log.warn(`${subject} refused`, { ...what, error: verdict.refusal.message })
