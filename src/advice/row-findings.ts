@@ -38,7 +38,8 @@ export function sessionFinding(row: SessionRow, ofNode: Finding | null): Finding
   if (state === UNKNOWN_STATE && ofNode) return { ...ofNode, concerns }
   // Without the state, which alternates between attempts to connect.
   const down = `the session with ${router}${vrf === '' ? '' : ` in VRF ${vrf}`} is ${state === UNKNOWN_STATE ? 'in an unknown state' : 'down'}`
-  const why = message || 'check the BGPPeer, and the configuration of the router'
+  const cure = message.includes('a firewall') ? '; open the port, and compare the passwords' : ''
+  const why = message === '' ? 'check the BGPPeer, and the configuration of the router' : message + cure
   return { code: 'noSession', severity: 'error', message: `${down}: ${why}`, fix: '', concerns }
 }
 
