@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A new user with a cluster types what docs/start.md says. */
+/** A new user with a cluster types what docs/start.md says, and then docs/help.md. */
 import assert from 'node:assert/strict'
 import { mkdirSync, readFileSync, rmSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -14,6 +14,7 @@ import { helmProgram } from '../../tools/chart.ts'
 import { commandsOf } from '../rules/commands.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
+const HELP = readFileSync(join(ROOT, 'docs/help.md'), 'utf8')
 /** The image of examples/basics/deployment.yaml. */
 const NGINX = 'docker.io/library/nginx:1.14.2'
 
@@ -48,8 +49,21 @@ test('its commands lead to an address that answers', async () => {
 
 test('the first command of docs/help.md needs no plugin', async () => {
   rmSync(join(bin, 'kubectl-metallb'))
-  const [first = ''] = commandsOf(readFileSync(join(ROOT, 'docs/help.md'), 'utf8'))
+  const [first = ''] = commandsOf(HELP)
   assert.match(await type(first), /1 announced/)
+})
+
+test('after somebody has deleted the definitions, docs/help.md brings the pool back, and the address stays', async () => {
+  const address = 'kubectl get service nginx-service -o jsonpath={.status.loadBalancer.ingress[0].ip}'
+  const had = await type(address)
+  const saving = commandsOf(HELP).find((line) => line.endsWith('> saved.json'))
+  await type('kubectl get crd -o name | grep metallb.io | xargs kubectl delete')
+  await type(`cd ${bin}; ${saving}`)
+  await type('helm upgrade metallb deploy/helm/metallb -n metallb-system --reuse-values')
+  const applied = await type(`kubectl apply -f ${bin}/saved.json`)
+  assert.match(applied, /first-pool created\n.*example created\n/)
+  assert.equal(await type(address), had)
+  await visit(`curl http://${had}/`)
 })
 
 /** Undefined while something needs attention. */

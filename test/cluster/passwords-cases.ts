@@ -4,6 +4,8 @@
  * passwords.test.ts runs this file in a namespace.
  */
 import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ApiClient, Manifest } from '../../lab/cluster/api-client.ts'
@@ -11,7 +13,9 @@ import type { ApiServer } from '../../lab/cluster/api-server.ts'
 import { apply } from '../../lab/cluster/apply.ts'
 import { metallb, pool } from '../../lab/cluster/objects.ts'
 import type { ClusterProgram } from '../../lab/cluster/program.ts'
+import { run } from '../../lab/command.ts'
 import { ip, until } from '../lab/wire-namespace.ts'
+import { commandsOf } from '../rules/commands.ts'
 import { install, startPod } from './installation.ts'
 import { PlainRouter } from './plain-router.ts'
 
@@ -99,6 +103,16 @@ test('another password is in use at once', async () => {
     tookMs.push(Math.round(performance.now() - startedMs))
   }
   assert.ok(Math.min(...tookMs) < 1000, `it took ${tookMs.join()} ms`)
+})
+
+test('the command of docs/guides/change-a-password.md brings the session back', async () => {
+  const guide = readFileSync(join(import.meta.dirname, '../../docs/guides/change-a-password.md'), 'utf8')
+  const [command = ''] = commandsOf(guide)
+  const { sessions } = router
+  router.setPassword('NEW')
+  const kubectl = `${server.kubectl} --kubeconfig ${server.kubeconfig}`
+  await run(['sh', '-c', command.replace('kubectl', kubectl).replace(' router ', ' tor-password ')])
+  await until(() => router.sessions > sessions, 'a session with the new password', 20_000)
 })
 
 test('the session stays while there are neither controllers nor a copy', async () => {

@@ -97,3 +97,13 @@ test('examples/istio has the same weights for a GlobalService, which is valid, a
     weights,
   )
 })
+
+for (const name of ['bgp', 'change-a-pool', 'one-name', 'at-most-one']) {
+  test(`the manifests of ${name}.md, which no other test applies, have no error`, () => {
+    const guide = readFileSync(join(ROOT, `docs/guides/${name}.md`), 'utf8')
+    const input = [...guide.matchAll(/^```yaml\n(apiVersion.*?)^```$/gms)].map(([, text]) => text).join('---\n')
+    assert.notEqual(input, '')
+    const { status, stdout } = spawnSync(join(ROOT, 'bin/metallb'), ['check', '-'], { input, encoding: 'utf8' })
+    assert.equal(status, 0, stdout)
+  })
+}
