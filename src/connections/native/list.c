@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+#define _GNU_SOURCE
+#include "list.h"
+
+#include <search.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { WHOLE = 1, PUT, DELETE, COMMIT, REMOVE };
+enum { AT_FAMILY = 1, AT_PORT = 2, AT_ADDRESS = 4, AT_ASK = 20 };
+
+bool is_zero(const uint8_t *bytes, size_t length) {
+  for (size_t i = 0; i < length; i++)
+    if (bytes[i]) return false;
+  return true;
+}
+
+static int compare(const void *a, const void *b) { return memcmp(a, b, sizeof(struct key)); }
+
+static void touch(struct list *list, struct list_entry *entry) {
+  if (entry->touched) return;
+  entry->touched = true;
+  entry->next_touched = list->touched;
+  list->touched = entry;
+}
+
+struct list_entry *list_touch(struct list *list, const struct key *key) {
+  struct list_entry **found = tfind(key, &list->tree, compare);
+  struct list_entry *entry = found ? *found : NULL;
+  if (!entry) {
+    if (list->count == MOST_ENTRIES || !(entry = calloc(1, sizeof *entry))) return NULL;
+    entry->key = *key;
+    if (!tsearch(entry, &list->tree, compare)) {
+      free(entry);
+      return NULL;
+    }
+    list->count++;
+  }
+  touch(list, entry);
+  return entry;
+}
+
+void list_settle_first(struct list *list) {
+  struct list_entry *entry = list->touched;
+  list->touched = entry->next_touched;
+  entry->touched = false;
+  entry->written = entry->wanted;
+  if (entry->wanted.listed) return;
+  tdelete(entry, &list->tree, compare);
+  list->count--;
+  free(entry);
+}
+
+static void forget_wanted(const void *node, VISIT visit, void *list) {
+  if (visit != postorder && visit != leaf) return;
+  struct list_entry *entry = *(struct list_entry *const *)node;
+  entry->wanted = (struct value){0};
+  touch(list, entry);
+}
+
+static void forget_written(const void *node, VISIT visit, void *list) {
+  if (visit != postorder && visit != leaf) return;
+  struct list_entry *entry = *(struct list_entry *const *)node;
+  entry->written = (struct value){0};
+  touch(list, entry);
+}
+
+void list_forget_written(struct list *list) { twalk_r(list->tree, forget_written, list); }
+
+void list_clear(struct list *list) {
+  tdestroy(list->tree, free);
+  *list = (struct list){0};
+}
+
+/* Whether a `put` or `delete` has a family, an address, and zeros wherever the format says so. */
+static bool is_entry(const uint8_t *record) {
+  if (record[AT_FAMILY] != 4 && record[AT_FAMILY] != 6) return false;
+  if (is_zero(record + AT_ADDRESS, 16)) return false;
+  for (int at = AT_ADDRESS; record[AT_FAMILY] == 4 && at < RECORD_BYTES; at += 16)
+    if (!is_zero(record + at + 4, 12)) return false;
+  bool may_ask = record[0] == PUT && !is_zero(record + AT_PORT, 2);
+  return may_ask || is_zero(record + AT_ASK, RECORD_BYTES - AT_ASK);
+}
+
+static void read_entry(struct list *list, const uint8_t *record) {
+  struct key key;
+  memcpy(key.address, record + AT_ADDRESS, sizeof key.address);
+  memcpy(key.port, record + AT_PORT, sizeof key.port);
+  bool put = record[0] == PUT;
+  struct list_entry *entry = list_touch(list, &key);
+  list->used |= put;
+  list->overflowed |= put && !entry;
+  if (!entry) return;
+  entry->wanted.listed = put;
+  memcpy(entry->wanted.ask, record + AT_ASK, sizeof entry->wanted.ask);
+}
+
+enum order lists_read(struct lists *lists, const uint8_t record[RECORD_BYTES]) {
+  if (record[0] == PUT || record[0] == DELETE) {
+    if (!lists->begun || !is_entry(record)) return ORDER_MALFORMED;
+    read_entry(&lists->of[record[AT_FAMILY] == 4 ? IPV4 : IPV6], record);
+    return ORDER_NONE;
+  }
+  if (!is_zero(record + 1, RECORD_BYTES - 1)) return ORDER_MALFORMED;
+  if (record[0] == COMMIT) return lists->begun ? ORDER_COMMIT : ORDER_MALFORMED;
+  if (record[0] != WHOLE && record[0] != REMOVE) return ORDER_MALFORMED;
+  lists->begun = record[0] == WHOLE;
+  for (struct list *list = lists->of; list < lists->of + FAMILIES; list++) {
+    if (record[0] == REMOVE) list_clear(list);
+    twalk_r(list->tree, forget_wanted, list);
+    list->overflowed = false;
+  }
+  return record[0] == WHOLE ? ORDER_NONE : ORDER_REMOVE;
+}

@@ -1,0 +1,239 @@
+// SPDX-License-Identifier: Apache-2.0
+/* The program `connections`: takes the speaker's list on a Unix socket, and keeps the rules of nftables equal to it. */
+#define _GNU_SOURCE
+#include <endian.h>
+#include <errno.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/random.h>
+#include <sys/signalfd.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "table.h"
+
+#define CHECK_MS 1000
+
+static const char USAGE[] =
+    "Usage: connections [FLAG...]\n"
+    "Writes the rules of nftables that keep connections open, as the speaker of this node tells it. Needs NET_ADMIN.\n\n"
+    "  --socket=PATH           where the speaker connects (default: /run/metallb-connections/socket)\n"
+    "  --packets-per-second=N  how many packets this node passes on, from 100 to 10000000 (default: 100000)\n"
+    "  --lifetime=SECONDS      how long the rules work without a speaker, from 2 to 10000000 (default: 3600)\n"
+    "  --remove                delete the rules, and end\n";
+
+/* As ../codec.ts draws it. */
+struct report {
+  uint8_t version, unused;
+  uint16_t error;
+  uint32_t done;
+  uint64_t counters[COUNTERS];
+};
+_Static_assert(sizeof(struct report) == 40, "a report has no padding");
+
+static struct settings settings = {.packets_a_second = 100000, .lifetime_s = 3600};
+static struct lists lists;
+static struct table tables[FAMILIES] = {
+    {.family = &FAMILY[IPV4], .list = &lists.of[IPV4], .settings = &settings},
+    {.family = &FAMILY[IPV6], .list = &lists.of[IPV6], .settings = &settings},
+};
+/* The last record was `commit`. Otherwise we have half a list, or none, and leave the kernel alone. */
+static bool complete;
+static int64_t confirmed_ms;
+static int last_error;
+
+static struct speaker {
+  int socket;
+  uint8_t unread[256 * RECORD_BYTES];
+  size_t length;
+  uint32_t done;
+  struct report told;
+} speaker = {.socket = -1};
+
+/* A line of JSON like the speaker's. No text comes from outside, so nothing needs an escape. */
+static void say(const char *level, const char *message, int error) {
+  char time_text[32];
+  strftime(time_text, sizeof time_text, "%FT%TZ", gmtime(&(time_t){time(NULL)}));
+  printf("{\"ts\":\"%s\",\"level\":\"%s\",\"msg\":\"%s\"", time_text, level, message);
+  if (error) printf(",\"error\":\"%s\"", strerror(error));
+  puts("}");
+  fflush(stdout);
+}
+
+static int64_t now_ms(void) {
+  struct timespec now;
+  clock_gettime(CLOCK_MONOTONIC, &now);
+  return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
+
+static void note(int error) {
+  if (error == E2BIG && last_error != error) say("error", "the list has too many entries; some are left out", 0);
+  else if (error && last_error != error)
+    say("error", "the kernel refuses the rules; they need NET_ADMIN, and Linux 5.10 or newer with nftables", error);
+  else if (!error && last_error) say("info", "the kernel takes the rules again", 0);
+  last_error = error;
+}
+
+static void write_tables(void) {
+  int64_t now = now_ms();
+  if (speaker.socket >= 0 && speaker.done > 0) confirmed_ms = now;
+  int first = table_write(&tables[IPV4], now, confirmed_ms), second = table_write(&tables[IPV6], now, confirmed_ms);
+  note(first ? first : second);
+}
+
+static void remove_tables(void) {
+  int first = table_remove(&tables[IPV4]), second = table_remove(&tables[IPV6]);
+  note(first ? first : second);
+  if (!last_error) say("info", "the rules are removed", 0);
+}
+
+/* The file is missing until conntrack is loaded, which then starts loose. */
+static void read_looseness(void) {
+  FILE *file = fopen("/proc/sys/net/netfilter/nf_conntrack_tcp_loose", "re");
+  bool loose = !file || fgetc(file) != '0';
+  if (file) fclose(file);
+  if (loose != settings.loose) tables[IPV4].sound = tables[IPV6].sound = false;
+  settings.loose = loose;
+}
+
+static void hang_up(void) {
+  if (speaker.socket >= 0) close(speaker.socket);
+  speaker = (struct speaker){.socket = -1};
+  lists.begun = false;
+}
+
+/* Sends the report if it has changed. A speaker that has not read hundreds of them connects again when it wakes. */
+static void report(void) {
+  if (speaker.socket < 0) return;
+  struct report now = {.version = 1, .error = htobe16((uint16_t)last_error), .done = htobe32(speaker.done)};
+  for (int family = 0; family < FAMILIES; family++) table_count(&tables[family], now.counters);
+  for (int counter = 0; counter < COUNTERS; counter++) now.counters[counter] = htobe64(now.counters[counter]);
+  if (memcmp(&now, &speaker.told, sizeof now) == 0) return;
+  speaker.told = now;
+  if (send(speaker.socket, &now, sizeof now, MSG_DONTWAIT | MSG_NOSIGNAL) != sizeof now) hang_up();
+}
+
+static void check(void) {
+  read_looseness();
+  if (complete) {
+    for (int family = 0; family < FAMILIES; family++)
+      if (table_was_changed(&tables[family])) say("warn", "another program changed the rules; writing them again", 0);
+    write_tables();
+  }
+  report();
+}
+
+static void read_records(void) {
+  ssize_t got = recv(speaker.socket, speaker.unread + speaker.length, sizeof speaker.unread - speaker.length, 0);
+  if (got <= 0) {
+    hang_up();
+    return;
+  }
+  size_t length = speaker.length + (size_t)got, at = 0;
+  uint32_t done = speaker.done;
+  for (; at + RECORD_BYTES <= length; at += RECORD_BYTES) {
+    enum order order = lists_read(&lists, speaker.unread + at);
+    if (order == ORDER_MALFORMED) {
+      say("error", "the speaker sent a malformed record; run the same version in both containers", 0);
+      hang_up();
+      return;
+    }
+    complete = order == ORDER_COMMIT;
+    speaker.done += order != ORDER_NONE;
+    if (order == ORDER_COMMIT) write_tables();
+    if (order == ORDER_REMOVE) remove_tables();
+  }
+  speaker.length = length - at;
+  memmove(speaker.unread, speaker.unread + at, speaker.length);
+  if (speaker.done != done) report();
+}
+
+/* After a signal we serve the speaker until it leaves, because its last word may be `remove`. A second signal ends us. */
+static void serve(int listener, int signals) {
+  int stops = 0;
+  for (int64_t check_ms = 0; stops == 0 || (stops == 1 && speaker.socket >= 0);) {
+    if (now_ms() >= check_ms) {
+      check();
+      check_ms = now_ms() + CHECK_MS;
+      continue;
+    }
+    int64_t wait_ms = check_ms - now_ms();
+    struct pollfd polled[] = {{speaker.socket, POLLIN, 0}, {listener, POLLIN, 0}, {signals, POLLIN, 0}};
+    if (poll(polled, 3, wait_ms > 0 ? (int)wait_ms : 0) <= 0) continue;
+    if (polled[0].revents) read_records();
+    int accepted = polled[1].revents ? accept4(listener, NULL, NULL, SOCK_CLOEXEC) : -1;
+    if (accepted >= 0) { /* a node has one speaker: the newest */
+      hang_up();
+      speaker.socket = accepted;
+    }
+    struct signalfd_siginfo signal;
+    if (polled[2].revents && read(signals, &signal, sizeof signal) > 0) stops++;
+  }
+}
+
+/* Returns -1 with errno. Only our own user may connect. */
+static int listen_at(const char *path) {
+  struct sockaddr_un address = {.sun_family = AF_UNIX};
+  errno = ENAMETOOLONG;
+  if (strlen(path) >= sizeof address.sun_path) return -1;
+  strcpy(address.sun_path, path);
+  struct stat old;
+  if (lstat(path, &old) == 0 && S_ISSOCK(old.st_mode)) unlink(path);
+  umask(0177);
+  int listener = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+  if (listener < 0 || bind(listener, (struct sockaddr *)&address, sizeof address) < 0) return -1;
+  return listen(listener, 4) < 0 ? -1 : listener;
+}
+
+static const char *value_of(const char *argument, const char *flag) {
+  return strncmp(argument, flag, strlen(flag)) == 0 ? argument + strlen(flag) : NULL;
+}
+
+static bool read_number(const char *text, uint32_t least, uint32_t *number) {
+  if (!text) return false;
+  char *end;
+  unsigned long value = strtoul(text, &end, 10);
+  *number = (uint32_t)value;
+  return *end == '\0' && value >= least && value <= 10000000;
+}
+
+int main(int count, char **arguments) {
+  const char *path = "/run/metallb-connections/socket";
+  bool removing = false;
+  for (int i = 1; i < count; i++) {
+    const char *argument = arguments[i], *socket_path = value_of(argument, "--socket=");
+    if (strcmp(argument, "--help") == 0) return fputs(USAGE, stdout) < 0;
+    if (strcmp(argument, "--remove") == 0) removing = true;
+    else if (socket_path && *socket_path) path = socket_path;
+    else if (!read_number(value_of(argument, "--packets-per-second="), 100, &settings.packets_a_second) &&
+             !read_number(value_of(argument, "--lifetime="), 2, &settings.lifetime_s)) {
+      fprintf(stderr, "connections: %s is no flag, or its value is out of range.\n\n%s", argument, USAGE);
+      return 2;
+    }
+  }
+  if (removing) {
+    remove_tables();
+    return last_error != 0;
+  }
+
+  sigset_t stopping;
+  sigemptyset(&stopping);
+  sigaddset(&stopping, SIGTERM);
+  sigaddset(&stopping, SIGINT);
+  sigprocmask(SIG_BLOCK, &stopping, NULL);
+  int signals = signalfd(-1, &stopping, SFD_CLOEXEC), listener = signals < 0 ? -1 : listen_at(path);
+  if (listener < 0 || getrandom(&settings.seed, sizeof settings.seed, 0) < 0) {
+    say("error", "cannot listen at the path of --socket; its directory must exist, and be writable", errno);
+    return 1;
+  }
+  say("info", "waiting for the list of the speaker", 0);
+  serve(listener, signals);
+  say("info", complete ? "stopped; the rules stay for the next start" : "stopped", 0);
+  return 0;
+}

@@ -1,0 +1,168 @@
+// SPDX-License-Identifier: Apache-2.0
+#define _GNU_SOURCE
+#include "nftables.h"
+
+#include <assert.h>
+#include <endian.h>
+#include <errno.h>
+#include <linux/netfilter/nfnetlink.h>
+#include <linux/netlink.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+/* A transaction is one datagram. It stays below the default send buffer of a socket, which is 208 KiB. */
+#define FULL_BYTES (96 * 1024)
+#define HEAD_BYTES (sizeof(struct nlmsghdr) + sizeof(struct nfgenmsg))
+
+static struct {
+  uint8_t bytes[FULL_BYTES + 4096];
+  size_t length;
+  size_t message;  /* where the last message begins */
+  size_t nests[8]; /* where the open nests begin */
+  size_t depth;
+  uint8_t family;
+} out;
+
+/* The kernel's datagrams have at most 32 KiB. */
+static uint8_t in[32 * 1024];
+static int netlink = -1;
+
+static void append(const void *bytes, size_t length) {
+  size_t padded = NLA_ALIGN(length);
+  assert(padded <= sizeof out.bytes - out.length);
+  memset(out.bytes + out.length, 0, padded);
+  memcpy(out.bytes + out.length, bytes, length);
+  out.length += padded;
+}
+
+static void end_message(void) {
+  while (out.depth > 0) nft_close();
+  uint32_t length = (uint32_t)(out.length - out.message);
+  memcpy(out.bytes + out.message, &length, sizeof length);
+}
+
+static void begin_message(uint16_t type, uint16_t flags) {
+  end_message();
+  out.message = out.length;
+  append(&(struct nlmsghdr){.nlmsg_type = type, .nlmsg_flags = NLM_F_REQUEST | flags}, sizeof(struct nlmsghdr));
+  append(&(struct nfgenmsg){.nfgen_family = out.family, .res_id = htobe16(NFNL_SUBSYS_NFTABLES)}, sizeof(struct nfgenmsg));
+}
+
+void nft_begin_question(uint8_t family) {
+  out.length = out.message = out.depth = 0;
+  out.family = family;
+}
+
+void nft_begin_transaction(uint8_t family) {
+  nft_begin_question(family);
+  begin_message(NFNL_MSG_BATCH_BEGIN, 0);
+}
+
+static uint16_t flags_of(int type) {
+  switch (type) {
+    case NFT_MSG_GETTABLE: return NLM_F_ACK; /* ends the answer, as NLMSG_DONE ends a dump */
+    case NFT_MSG_GETRULE:
+    case NFT_MSG_GETSETELEM:
+    case NFT_MSG_GETOBJ: return NLM_F_DUMP;
+    case NFT_MSG_DELTABLE:
+    case NFT_MSG_DELRULE:
+    case NFT_MSG_DELSETELEM: return 0;
+    case NFT_MSG_NEWRULE: return NLM_F_CREATE | NLM_F_APPEND;
+    default: return NLM_F_CREATE; /* without NLM_F_EXCL: what exists stays */
+  }
+}
+
+void nft_message(int type) {
+  begin_message((uint16_t)(NFNL_SUBSYS_NFTABLES << 8 | type), flags_of(type));
+  nft_name(NFTA_TABLE_NAME, TABLE); /* attribute 1 is the table in each kind of message */
+}
+
+void nft_bytes(int type, const void *bytes, size_t length) {
+  append(&(struct nlattr){.nla_len = (uint16_t)(NLA_HDRLEN + length), .nla_type = (uint16_t)type}, NLA_HDRLEN);
+  append(bytes, length);
+}
+
+void nft_name(int type, const char *name) { nft_bytes(type, name, strlen(name) + 1); }
+void nft_u32(int type, uint32_t value) { nft_bytes(type, &(uint32_t){htobe32(value)}, sizeof value); }
+void nft_u64(int type, uint64_t value) { nft_bytes(type, &(uint64_t){htobe64(value)}, sizeof value); }
+
+void nft_data(int type, const void *bytes, size_t length) {
+  nft_nest(type);
+  nft_bytes(NFTA_DATA_VALUE, bytes, length);
+  nft_close();
+}
+
+void nft_nest(int type) {
+  assert(out.depth < sizeof out.nests / sizeof *out.nests);
+  out.nests[out.depth++] = out.length;
+  nft_bytes(type | NLA_F_NESTED, "", 0);
+}
+
+void nft_close(void) {
+  assert(out.depth > 0);
+  size_t start = out.nests[--out.depth];
+  uint16_t length = (uint16_t)(out.length - start);
+  memcpy(out.bytes + start, &length, sizeof length);
+}
+
+bool nft_is_full(void) { return out.length >= FULL_BYTES; }
+
+int nft_next(struct span *attributes, struct span *value) {
+  struct nlattr head;
+  if (attributes->length < sizeof head) return -1;
+  memcpy(&head, attributes->bytes, sizeof head);
+  if (head.nla_len < sizeof head || head.nla_len > attributes->length) return -1;
+  *value = (struct span){attributes->bytes + sizeof head, head.nla_len - sizeof head};
+  size_t padded = NLA_ALIGN(head.nla_len);
+  size_t taken = padded < attributes->length ? padded : attributes->length;
+  *attributes = (struct span){attributes->bytes + taken, attributes->length - taken};
+  return head.nla_type & NLA_TYPE_MASK;
+}
+
+struct span nft_find(struct span attributes, int type) {
+  struct span value;
+  for (int found; (found = nft_next(&attributes, &value)) >= 0;)
+    if (found == type) return value;
+  return (struct span){0};
+}
+
+/* Reads answers up to the first that ends them. The kernel answers inside our system calls, so nothing has to wait. */
+static int receive(void (*hear)(struct span, void *), void *context) {
+  for (;;) {
+    struct sockaddr_nl from = {0};
+    ssize_t length = recvfrom(netlink, in, sizeof in, MSG_DONTWAIT, (struct sockaddr *)&from, &(socklen_t){sizeof from});
+    if (length < 0 && errno == ENOBUFS && !hear) continue; /* too many errors: the first one is still there */
+    if (length < 0) return errno == EAGAIN && !hear ? 0 : errno;
+    if (from.nl_pid != 0) continue;
+    struct nlmsghdr head;
+    for (size_t at = 0; at + HEAD_BYTES <= (size_t)length; at += NLMSG_ALIGN(head.nlmsg_len)) {
+      memcpy(&head, in + at, sizeof head);
+      if (head.nlmsg_len < HEAD_BYTES || head.nlmsg_len > (size_t)length - at) return EBADMSG;
+      if (head.nlmsg_type == NLMSG_ERROR || head.nlmsg_type == NLMSG_DONE) {
+        int32_t error;
+        memcpy(&error, in + at + sizeof head, sizeof error);
+        return error < 0 ? -error : 0;
+      }
+      if (hear) hear((struct span){in + at + HEAD_BYTES, head.nlmsg_len - HEAD_BYTES}, context);
+    }
+  }
+}
+
+int nft_ask(void (*hear)(struct span, void *), void *context) {
+  end_message();
+  if (netlink < 0) netlink = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_NETFILTER);
+  if (netlink < 0) return errno;
+  int error = send(netlink, out.bytes, out.length, 0) < 0 ? errno : receive(hear, context);
+  if (error) { /* further answers may wait in the socket, and must not count for the next question */
+    close(netlink);
+    netlink = -1;
+  }
+  return error;
+}
+
+int nft_commit(void) {
+  if (out.message == 0) return 0; /* only the head of the batch */
+  begin_message(NFNL_MSG_BATCH_END, 0);
+  return nft_ask(NULL, NULL);
+}

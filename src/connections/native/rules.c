@@ -1,0 +1,247 @@
+// SPDX-License-Identifier: Apache-2.0
+/*
+ * test/lab/connections.nft shows these rules in the words of `nft`.
+ *
+ * The time to live counts the passes. The first node lowers it to 10, each copy has one less, and what arrives with 7
+ * is not passed on. No rule raises it, so no packet can circle, whatever the nodes believe.
+ */
+#include "rules.h"
+
+#include <linux/in.h>
+#include <linux/netfilter/nf_conntrack_common.h>
+#include <linux/netfilter/nf_conntrack_tuple_common.h>
+
+#define FIRST_TTL 10
+#define NETWORK NFT_PAYLOAD_NETWORK_HEADER
+#define TRANSPORT NFT_PAYLOAD_TRANSPORT_HEADER
+
+/* The numbers that `nft` has for its types. A key of several fields has 6 bits for each. */
+enum { TYPE_IPV4 = 7, TYPE_IPV6 = 8, TYPE_PROTOCOL = 12, TYPE_PORT = 13, TYPE_MARK = 19, TYPE_PACKET = 31 };
+enum { FIN = 1, SYN = 2, RST = 4 };
+enum {
+  INVALID = NF_CT_STATE_INVALID_BIT,
+  NEW = NF_CT_STATE_BIT(IP_CT_NEW),
+  ESTABLISHED = NF_CT_STATE_BIT(IP_CT_ESTABLISHED),
+  UNTRACKED = NF_CT_STATE_UNTRACKED_BIT,
+};
+
+const struct family FAMILY[FAMILIES] = {
+    [IPV4] = {NFPROTO_IPV4, {NETWORK, 12, 4}, {NETWORK, 16, 4}, {NETWORK, 8, 1}, 10, TYPE_IPV4, 4, 3},
+    [IPV6] = {NFPROTO_IPV6, {NETWORK, 8, 16}, {NETWORK, 24, 16}, {NETWORK, 7, 1}, 0, TYPE_IPV6, 8, 4},
+};
+const char *const ASK[MOST_PASSES] = {"ask0", "ask1", "ask2"};
+const char *const COUNTER[COUNTERS] = {"found", "passed", "limited", "blocked"};
+
+static const struct field SOURCE_PORT = {TRANSPORT, 0, 2}, PORT = {TRANSPORT, 2, 2}, FLAGS = {TRANSPORT, 13, 1};
+
+static void add_set(const char *name, uint32_t key_type, uint32_t key_length, uint32_t flags) {
+  nft_message(NFT_MSG_NEWSET);
+  nft_name(NFTA_SET_NAME, name);
+  nft_u32(NFTA_SET_ID, 0); /* required, though rules find their sets by name */
+  nft_u32(NFTA_SET_KEY_TYPE, key_type);
+  nft_u32(NFTA_SET_KEY_LEN, key_length);
+  nft_u32(NFTA_SET_FLAGS, flags);
+}
+
+/* A set that packets fill. Each element expires, and their number is bounded. */
+static void add_memory(const char *name, uint32_t key_type, uint32_t key_length, uint32_t size, uint32_t timeout_s) {
+  add_set(name, key_type, key_length, NFT_SET_EVAL | NFT_SET_TIMEOUT);
+  nft_u64(NFTA_SET_TIMEOUT, timeout_s * 1000);
+  nft_u32(NFTA_SET_GC_INTERVAL, 10000);
+  nft_nest(NFTA_SET_DESC);
+  nft_u32(NFTA_SET_DESC_SIZE, size);
+}
+
+static void add_sets(const struct family *family) {
+  uint32_t length = family->destination.length;
+  uint32_t with_port = family->address_type << 6 | TYPE_PORT;
+  add_set(SERVICES, with_port, length + 4, 0);
+  for (int pass = 0; pass < MOST_PASSES; pass++) {
+    add_set(ASK[pass], with_port, length + 4, NFT_SET_MAP);
+    nft_u32(NFTA_SET_DATA_TYPE, family->address_type);
+    nft_u32(NFTA_SET_DATA_LEN, length);
+  }
+  add_set(REJECTED, family->address_type, length, 0);
+  add_set(ALIVE, TYPE_PACKET, 1, NFT_SET_TIMEOUT);
+  add_memory("clients", TYPE_MARK, 4, 4096, 60);
+  add_memory("leaving", TYPE_PROTOCOL, 1, 1024, 1);
+  add_memory("connections", with_port << 12 | with_port, 2 * (length + 4), 65535, 900);
+}
+
+static void add_chain(const char *name) {
+  nft_message(NFT_MSG_NEWCHAIN);
+  nft_name(NFTA_CHAIN_NAME, name);
+}
+
+static void add_hook(const char *name, uint32_t hook, int32_t priority) {
+  add_chain(name);
+  nft_name(NFTA_CHAIN_TYPE, "filter");
+  nft_nest(NFTA_CHAIN_HOOK);
+  nft_u32(NFTA_HOOK_HOOKNUM, hook);
+  nft_u32(NFTA_HOOK_PRIORITY, (uint32_t)priority);
+}
+
+static void if_conntrack(uint32_t key, uint32_t bits) {
+  load_conntrack(key);
+  if_bits(NFT_CMP_NEQ, &bits, sizeof bits);
+}
+
+static void if_tcp(void) {
+  load_meta(NFT_META_L4PROTO);
+  if_byte(NFT_CMP_EQ, IPPROTO_TCP);
+}
+
+static void if_flags(uint32_t comparison, uint8_t flags) {
+  if_tcp();
+  load_fields(&FLAGS, 1);
+  if_bits(comparison, &flags, 1);
+}
+
+static void if_ttl(const struct family *family, uint32_t comparison, uint8_t ttl) {
+  load_fields(&family->time_to_live, 1);
+  if_byte(comparison, ttl);
+}
+
+static void if_alive(void) {
+  load_meta(NFT_META_PKTTYPE);
+  if_in(ALIVE);
+}
+
+static void load_service(const struct family *family) {
+  if_tcp();
+  load_fields((struct field[]){family->destination, PORT}, 2);
+}
+
+/* Every packet passes these rules. One of a known connection fails the first condition of each. */
+static void sort_packets(const struct family *family, bool loose) {
+  rule("prerouting");
+  if_ttl(family, NFT_CMP_LT, FIRST_TTL);
+  if_conntrack(NFT_CT_STATE, ESTABLISHED);
+  if_conntrack(NFT_CT_STATUS, IPS_DST_NAT);
+  load_conntrack(NFT_CT_DIRECTION);
+  if_byte(NFT_CMP_EQ, IP_CT_DIR_ORIGINAL);
+  verdict(NFT_GOTO, "known");
+
+  rule("prerouting");
+  if_conntrack(NFT_CT_STATE, loose ? NEW : NEW | INVALID);
+  if_flags(NFT_CMP_EQ, SYN);
+  verdict(NFT_GOTO, "unknown");
+
+  /* A loose conntrack calls FIN and RST of an unknown connection invalid. Other invalid packets are of connections
+   * that it knows. They stay here: another node would give them to a Pod, whose reset could end the connection. */
+  rule("prerouting");
+  if_conntrack(NFT_CT_STATE, INVALID);
+  if_flags(NFT_CMP_NEQ, FIN | RST);
+  verdict(NFT_GOTO, "unknown");
+}
+
+static void count_found(const struct family *family) {
+  const struct field connection[] = {family->source, SOURCE_PORT, family->destination, PORT};
+  rule("known");
+  if_tcp();
+  load_fields(connection, 4);
+  if_in("connections");
+  load_fields(connection, 4);
+  remember("connections");
+  verdict(NF_ACCEPT, NULL);
+
+  rule("known");
+  if_tcp();
+  load_fields(connection, 4);
+  remember("connections");
+  count(COUNTER[FOUND]);
+}
+
+/* What exceeds a limit is dropped, and TCP sends it again. If kube-proxy got it, a Pod would reset the connection. */
+static void limit_search(const struct family *family, const struct settings *settings) {
+  rule("unknown");
+  load_service(family);
+  if_in(SERVICES);
+  if_alive();
+  verdict(NFT_GOTO, "search");
+
+  /* One client gets a quarter, so its flood leaves room for the others. Clients share buckets, which bounds the set. */
+  rule("search");
+  load_fields(&(struct field){NETWORK, family->source.offset, family->client_bytes}, 1);
+  load_hash(family->client_bytes, 1024, settings->seed);
+  if_more_than_each("clients", settings->packets_a_second / 4);
+  count(COUNTER[LIMITED]);
+  verdict(NF_DROP, NULL);
+
+  rule("search");
+  if_more_than(settings->packets_a_second);
+  count(COUNTER[LIMITED]);
+  verdict(NF_DROP, NULL);
+}
+
+static void pass_on(const struct family *family) {
+  rule("search");
+  if_ttl(family, NFT_CMP_GT, FIRST_TTL);
+  store_byte(family->time_to_live, FIRST_TTL, family->checksum_offset);
+
+  for (int pass = 0; pass < MOST_PASSES; pass++) {
+    rule("search");
+    if_ttl(family, NFT_CMP_EQ, (uint8_t)(FIRST_TTL - pass));
+    load_service(family);
+    load_from_map(ASK[pass]);
+    send_copy();
+    verdict(NFT_GOTO, "copied");
+  }
+
+  /* The copy has been through OUTPUT and POSTROUTING when `send_copy` returns. If no copy has come out for a second, a
+   * firewall drops them. Then kube-proxy gets the packet, as without us, and the client is not left waiting. */
+  rule("postrouting");
+  if_ttl(family, NFT_CMP_LT, FIRST_TTL);
+  if_conntrack(NFT_CT_STATE, UNTRACKED);
+  load_meta(NFT_META_L4PROTO);
+  remember("leaving");
+
+  rule("copied");
+  load_meta(NFT_META_L4PROTO);
+  if_in("leaving");
+  count(COUNTER[PASSED]);
+  verdict(NF_DROP, NULL);
+
+  rule("copied");
+  count(COUNTER[BLOCKED]);
+}
+
+/* A packet that kube-proxy took has the address of a Pod by now. Any other would go back to the router. */
+static void reject_the_rest(const struct family *family) {
+  rule("forward");
+  load_fields(&family->destination, 1);
+  if_in(REJECTED);
+  if_alive();
+  verdict(NFT_GOTO, "unserved");
+
+  rule("unserved"); /* a late packet of a connection that lives must not end it */
+  if_conntrack(NFT_CT_STATE, INVALID);
+  verdict(NF_DROP, NULL);
+
+  rule("unserved");
+  reject(family->port_unreachable);
+}
+
+void rules_write(const struct family *family, const struct settings *settings) {
+  nft_message(NFT_MSG_NEWTABLE);
+  nft_u32(NFTA_TABLE_FLAGS, 0); /* wakes a table that somebody made dormant */
+  nft_message(NFT_MSG_DELRULE);
+  add_sets(family);
+  for (int counter = 0; counter < COUNTERS; counter++) {
+    nft_message(NFT_MSG_NEWOBJ);
+    nft_name(NFTA_OBJ_NAME, COUNTER[counter]);
+    nft_u32(NFTA_OBJ_TYPE, NFT_OBJECT_COUNTER);
+    nft_nest(NFTA_OBJ_DATA);
+  }
+  add_hook("prerouting", NF_INET_PRE_ROUTING, -140); /* after conntrack (-200), before kube-proxy (-100) */
+  add_hook("forward", NF_INET_FORWARD, 10);          /* after firewalls (0), which may prefer to drop in silence */
+  add_hook("postrouting", NF_INET_POST_ROUTING, 400);
+  static const char *const chains[] = {"known", "unknown", "search", "copied", "unserved"};
+  for (size_t i = 0; i < sizeof chains / sizeof *chains; i++) add_chain(chains[i]);
+
+  sort_packets(family, settings->loose);
+  count_found(family);
+  limit_search(family, settings);
+  pass_on(family);
+  reject_the_rest(family);
+}
