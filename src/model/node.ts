@@ -21,12 +21,16 @@ export type Node = Readonly<{
   leaving: 'deleted' | 'shuttingDown' | null
   /** The value of the annotation metallb.io/drain, which asks for the same; null: it is absent, or `false`. */
   drain: string | null
+  /** The value of the annotation metallb.io/settle: each new value ends the wait of --l2-failback. Null: it is absent. */
+  settle: string | null
   /** No Pods are placed on the node (`kubectl cordon`). */
   cordoned: boolean
 }>
 
 /** Asks a speaker to hand over what its node announces. The value says why, for people. */
 export const DRAIN_ANNOTATION = 'metallb.io/drain'
+
+const SETTLE_ANNOTATION = 'metallb.io/settle'
 
 /** A Node with this label announces nothing. */
 export const EXCLUDE_LABEL = 'node.kubernetes.io/exclude-from-external-load-balancers'
@@ -68,6 +72,7 @@ export function parseNode(object: KubeObject): Node {
     excluded: Object.hasOwn(labels, EXCLUDE_LABEL),
     leaving: leavingOf(object, { taints, status }),
     drain: drain === undefined || drain === 'false' ? null : drain,
+    settle: annotations[SETTLE_ANNOTATION] ?? null,
     cordoned: spec.boolean('unschedulable') ?? false,
   }
 }

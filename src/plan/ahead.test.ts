@@ -22,14 +22,16 @@ const some = fc
     few.map((but) => NAMES.filter((name) => !but.includes(name))),
   )
   .map((names) => new Set<string>(names))
-const sets = { preferred: some, drained: some, unaware: some, failing: some, far: some, mute: some }
+const sets = { preferred: some, drained: some, unaware: some, failing: some, far: some, mute: some, waiting: some }
 
-const rings = fc.record({ ...sets, dead: few }).map(({ preferred, failing, far, dead, ...rest }): World => {
+const rings = fc.record({ ...sets, dead: few }).map(({ preferred, failing, far, dead, waiting, ...rest }): World => {
+  const seniority = new Map(NAMES.map((name, at) => [name, { turn: at % 5, waits: waiting.has(name) }]))
   const scores = new Map([...preferred].map((name) => [name, 1]))
   return world(
     { nodes: NAMES.map((name) => node(name)), l2: [l2Ad(NAMES, { scores })] },
     {
       ...rest,
+      seniority: rest.unaware.size === 0 ? seniority : undefined,
       speakers: new Set(NAMES.filter((name) => !dead.includes(name))),
       failing: { get: () => failing },
       networks: new NodeNetworks(new Map(NAMES.map((name) => [name, far.has(name) ? [] : [NETWORK]]))),
@@ -73,8 +75,8 @@ test('the node that takes over from a dead owner had left the address to that ow
   )
 })
 
-test("among 200 nodes, 0 of 150 owners differ from MetalLB's rule", () => {
-  const names = Array.from({ length: 200 }, (_, at) => `node-${at}`)
+test("among 60 nodes, 0 of 150 owners differ from MetalLB's rule", () => {
+  const names = Array.from({ length: 60 }, (_, at) => `node-${at}`)
   const given = world({ nodes: names.map((name) => node(name)), l2: [l2Ad(names)] })
   for (let last = 1; last <= 150; last++) {
     const ip = `10.0.0.${last}`

@@ -14,19 +14,22 @@ const FEW = 16
 /** A node that certainly comes before `node` for the address `ip`. Null: only the whole election can tell. */
 export function nodeAheadOf(node: string, contest: Qualification & Readonly<{ ip: string }>): string | null {
   const { world, serving, ads, ip } = contest
-  const { speakers, drained, unaware } = world
+  const { speakers, drained, unaware, seniority } = world
   if ((serving ?? speakers).size <= FEW) return null
   const ungated = { ...contest, gate: null }
   const shortcomings = shortcomingsOf(contest)
   const own = obstacleOn(node, ungated) === null ? shortcomings(node) : Infinity
   const isBefore = comesBefore(node, { ads, ip })
   const isDrained = drained?.has(node) ?? false
+  const ours = seniority?.get(node)
   const isAhead = (other: string) => {
     const theirs = shortcomings(other)
     if (theirs !== own) return theirs < own
     // Whether a drained node, or one that knows nothing of draining, answers depends on third nodes.
     if (drained?.size && (drained.has(other) || unaware?.has(other))) return false
-    return isDrained || isBefore(other)
+    const { turn = 0, waits = false } = seniority?.get(other) ?? {}
+    if (ours?.waits && turn < ours.turn) return true
+    return isDrained || (!waits && isBefore(other))
   }
   const found = (other: string) => other !== node && isAhead(other) && obstacleOn(other, ungated) === null
   return findAround(serving ?? speakers, crc32(ip), found)

@@ -15,15 +15,29 @@ import { hash } from 'node:crypto'
 import type { L2Advertisement } from '../model/advertisement.ts'
 import type { World } from './world.ts'
 
-/** The candidates of an election, and the address (canonical text, the first one of the Service). */
+/**
+ * The candidates of an election, and the address (canonical text, the first one of the Service). `chosen`: the even
+ * spread puts this candidate first.
+ */
 export type Ballot = Pick<World, 'drained' | 'unaware'> &
-  Readonly<{ candidates: readonly string[]; ads: readonly L2Advertisement[]; ip: string }>
+  Readonly<{ candidates: readonly string[]; ads: readonly L2Advertisement[]; ip: string; chosen?: string | undefined }>
 
 /** The first of `rankingOf`, found without sorting; null: there are no candidates. */
 export function winnerOf(ballot: Ballot): string | null {
+  if (isChosen(ballot)) return ballot.chosen
   const first = firstOf(ballot)
   if (first === null || !ballot.drained?.has(first)) return first
   return firstOf({ ...ballot, candidates: ballot.candidates.filter((node) => mayInherit(node, ballot)) }) ?? first
+}
+
+function isChosen(ballot: Ballot): ballot is Ballot & Readonly<{ chosen: string }> {
+  return ballot.chosen !== undefined && ballot.candidates.includes(ballot.chosen)
+}
+
+/** The candidates between which only the hash decides. */
+export function rivalsOf(ballot: Ballot): string[] {
+  const heirs = ballot.candidates.filter((node) => mayInherit(node, ballot))
+  return withBestScore(heirs.length > 0 ? { ...ballot, candidates: heirs } : ballot)
 }
 
 /** Whether the node may take over from one that is drained. */
@@ -31,16 +45,20 @@ function mayInherit(node: string, { drained, unaware }: Ballot): boolean {
   return !drained?.has(node) && !unaware?.has(node)
 }
 
-function firstOf(ballot: Ballot): string | null {
-  const { candidates, ip } = ballot
+function withBestScore(ballot: Ballot): string[] {
   let best = -Infinity
   let tied: string[] = []
-  for (const node of candidates) {
+  for (const node of ballot.candidates) {
     const score = scoreOf(node, ballot)
     if (score > best) [best, tied] = [score, [node]]
     else if (score === best) tied.push(node)
   }
-  const [first, ...rest] = tied
+  return tied
+}
+
+function firstOf(ballot: Ballot): string | null {
+  const { ip } = ballot
+  const [first, ...rest] = withBestScore(ballot)
   if (first === undefined || rest.length === 0) return first ?? null
   let winner = { node: first, digest: digestOf(first, ip) }
   for (const node of rest) {
@@ -58,9 +76,9 @@ export function rankingOf(ballot: Ballot): string[] {
   entries.sort((a, b) => b.score - a.score || (a.digest < b.digest ? -1 : 1))
   const order = entries.map(({ node }) => node)
   const firstDrained = order.findIndex((node) => ballot.drained?.has(node))
-  if (firstDrained === -1) return order
-  const heirs = order.filter((node) => mayInherit(node, ballot))
-  return [...new Set([...order.slice(0, firstDrained), ...heirs, ...order])]
+  const heirs =
+    firstDrained === -1 ? [] : [...order.slice(0, firstDrained), ...order.filter((node) => mayInherit(node, ballot))]
+  return [...new Set([...(isChosen(ballot) ? [ballot.chosen] : []), ...heirs, ...order])]
 }
 
 /** Tells for any other node whether it comes before `node` by score and hash. Each answer costs at most one hash. */

@@ -89,7 +89,15 @@ export function candidatesOf(qualification: Qualification): string[] {
     if (own < fewest) [fewest, best] = [own, []]
     best.push(node)
   }
-  return best
+  return withoutWaiting(best, qualification.world)
+}
+
+/** A node that waits after its return is passed over if a node that was there before it can answer, and is not drained. */
+function withoutWaiting(nodes: string[], { seniority, drained }: World): string[] {
+  if (!seniority) return nodes
+  const turnOf = (node: string) => seniority.get(node)?.turn ?? 0
+  const earliest = nodes.reduce((least, node) => (drained?.has(node) ? least : Math.min(least, turnOf(node))), Infinity)
+  return nodes.filter((node) => !seniority.get(node)?.waits || turnOf(node) <= earliest)
 }
 
 /** What makes a node a later choice, as a number. Being outside the network weighs more than a failed health check. */

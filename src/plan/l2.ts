@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Layer 2: at most one node answers ARP and NDP for the addresses of a Service. This decides whether a node does. */
 import type { Claim } from '../l2/claims.ts'
+import { parseIp } from '../lib/ip.ts'
 import type { L2Advertisement } from '../model/advertisement.ts'
 import { hasAnnotation } from '../model/annotations.ts'
 import type { Endpoint } from '../model/endpoint.ts'
@@ -9,7 +10,7 @@ import type { AnnouncedService } from '../model/service.ts'
 import { list } from '../model/wording.ts'
 import { nodeAheadOf } from './ahead.ts'
 import { whyNotOnLayer2 } from './clusters.ts'
-import { type Ballot, rankingOf, winnerOf } from './election.ts'
+import { type Ballot, rankingOf, rivalsOf, winnerOf } from './election.ts'
 import {
   candidatesOf,
   holdingOf,
@@ -21,6 +22,7 @@ import {
   unpluggedOn,
 } from './eligibility.ts'
 import { type Silence, type SilenceReason, silence } from './silence.ts'
+import type { SpreadTicket } from './spread.ts'
 import type { Site, World } from './world.ts'
 
 /** `ahead`: the node that answers instead, if that is the reason; in a large ring any node that comes before this one. */
@@ -32,7 +34,7 @@ export function planL2(service: AnnouncedService, endpoints: readonly Endpoint[]
   if (!contest.ok) return contest.silence
   const mine = contest.ads.filter(({ nodes }) => nodes.has(node))
   if (mine.length === 0) return silence('noMatchingAdvertisement', nobodySelects(node, service, contest))
-  const ahead = nodeAheadOf(node, contest)
+  const ahead = world.spread ? null : nodeAheadOf(node, contest)
   if (ahead !== null) return behind(ahead, `node ${ahead} comes before ${node} for ${contest.ip}`, { node, contest })
   const owner = winnerOf(ballotOf(contest))
   if (owner === null && heirOf(contest) === node)
@@ -79,8 +81,17 @@ export function surveyL2(service: AnnouncedService, endpoints: readonly Endpoint
   }
 }
 
+/** What the even spread has to know of a Service; null: no node can answer for it. */
+export function ticketOf(service: AnnouncedService, endpoints: readonly Endpoint[], world: World): SpreadTicket | null {
+  const contest = openContest(service, endpoints, world)
+  const ip = contest.ok && parseIp(contest.ip)
+  if (!contest.ok || !ip) return null
+  const rivals = rivalsOf(ballotOf(contest)).toSorted()
+  return rivals.length === 0 ? null : { text: contest.ip, ip, rivals }
+}
+
 /** A Service that can be announced. Only the choice of the node is open. */
-type Contest = Qualification & Readonly<{ ok: true; ips: readonly string[]; ip: string; pool: string }>
+type Contest = Qualification & Readonly<{ ok: true; key: string; ips: readonly string[]; ip: string; pool: string }>
 
 /** The part of the decision that is the same on every node. */
 function openContest(service: AnnouncedService, endpoints: readonly Endpoint[], world: World): Contest | Silenced {
@@ -101,6 +112,7 @@ function openContest(service: AnnouncedService, endpoints: readonly Endpoint[], 
   }
   return {
     ok: true,
+    key: service.key,
     ips: [...ips.keys()],
     ip,
     pool: pool.name,
@@ -109,8 +121,15 @@ function openContest(service: AnnouncedService, endpoints: readonly Endpoint[], 
 }
 
 function ballotOf(contest: Contest): Ballot {
-  const { drained, unaware } = contest.world
-  return { candidates: candidatesOf(contest), ads: contest.ads, ip: contest.ip, ...(drained && { drained, unaware }) }
+  const { key, ads, ip, world } = contest
+  const { drained, unaware, spread } = world
+  return {
+    candidates: candidatesOf(contest),
+    ads,
+    ip,
+    chosen: spread?.ownerOf(key),
+    ...(drained && { drained, unaware }),
+  }
 }
 
 /**
@@ -166,5 +185,6 @@ function behind(ahead: string, fact: string, { node, contest }: Readonly<{ node:
 /** Why `node`, which could answer, is a later choice than `owner`; null: only by the order of the election. */
 function drawbackOf(node: string, owner: string, { world, isInNetwork }: Contest): string | null {
   if (isInNetwork?.(owner) && !isInNetwork(node)) return 'has no address in that network on an interface with a carrier'
-  return world.drained?.has(node) ? 'is drained' : null
+  if (world.drained?.has(node)) return 'is drained'
+  return world.seniority?.get(node)?.waits ? 'waits after its return' : null
 }

@@ -62,6 +62,7 @@ export function node(name: string, fields: Partial<Node> = {}): Node {
     excluded: false,
     leaving: null,
     drain: null,
+    settle: null,
     cordoned: false,
     ...fields,
   }

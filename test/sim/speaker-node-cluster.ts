@@ -8,7 +8,7 @@ import type { RingConfig } from '../../src/programs/speaker/ring/ring-config.ts'
 import { SimClock } from './clock.ts'
 import { MemoryObjects } from './memory-objects.ts'
 import { SimNetwork } from './network.ts'
-import { SpeakerNode } from './speaker-node.ts'
+import { SpeakerNode, type SpeakerNodeOptions } from './speaker-node.ts'
 import { ClientRecord } from './speaker-node-client.ts'
 
 export const RING_PORT = 7946
@@ -37,6 +37,7 @@ export type NodeSettings = Readonly<{
   links?: readonly LinkSketch[]
   name?: string
   healthy?: readonly number[]
+  calm?: SpeakerNodeOptions['calm']
 }>
 
 /** The name of a link, or what differs from a working one that has the node's address. */
@@ -95,13 +96,14 @@ export class SpeakerCluster {
   /** A speaker on a node, not begun yet. After `crash` and `terminate` the next one. */
   async add(
     number: number,
-    { key = null, links = ['eth0'], name = nameOf(number), healthy = [] }: NodeSettings = {},
+    { key = null, links = ['eth0'], name = nameOf(number), healthy = [], calm }: NodeSettings = {},
   ): Promise<SpeakerNode> {
     const bind = { address: addressOf(number), port: RING_PORT }
     const config: RingConfig = { gossip: LAN, bind, key, watch: WATCH }
     const node: SpeakerNode = await SpeakerNode.open({
       name,
       config,
+      calm,
       links: links.map((link, at) => linkOf(number, link, at)),
       api: this.api,
       clock: this.clock,
@@ -126,6 +128,13 @@ export class SpeakerCluster {
   drain(number: number, isDrained = true): void {
     const { metadata, ...node } = nodeObject(number)
     this.api.put({ ...node, metadata: { ...metadata, annotations: isDrained ? { 'metallb.io/drain': '' } : {} } })
+  }
+
+  /** Sets the annotation metallb.io/settle of a node to a new value. */
+  settle(number: number): void {
+    const { metadata, ...node } = nodeObject(number)
+    const annotations = { 'metallb.io/settle': String(this.clock.monotonicMs()) }
+    this.api.put({ ...node, metadata: { ...metadata, annotations } })
   }
 
   /** Kubernetes has lost the node, and somebody has tainted it out-of-service. */
@@ -343,7 +352,7 @@ export function serviceObjects(
 }
 
 /** mulberry32: the same numbers for the same seed. */
-function randomFrom(seed: number): () => number {
+export function randomFrom(seed: number): () => number {
   let state = seed >>> 0
   return () => {
     state = (state + 0x6d2b_79f5) >>> 0

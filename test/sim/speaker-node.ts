@@ -9,7 +9,12 @@ import type { Link } from '../../src/lib/net.ts'
 import type { ObjectSource } from '../../src/lib/object.ts'
 import type { Network } from '../../src/lib/sockets.ts'
 import { nodeDiscovery } from '../../src/programs/speaker/ring/discovery.ts'
-import { type OpenMembership, openMembership, pauseLimitMs } from '../../src/programs/speaker/ring/open-membership.ts'
+import {
+  type MembershipOptions,
+  type OpenMembership,
+  openMembership,
+  pauseLimitMs,
+} from '../../src/programs/speaker/ring/open-membership.ts'
 import type { RingConfig } from '../../src/programs/speaker/ring/ring-config.ts'
 import { Speaker } from '../../src/programs/speaker/speaker.ts'
 import { answerOf, SimAnswerPort } from './answer-port.ts'
@@ -25,6 +30,7 @@ import { SimLinks } from './wire.ts'
 export type SpeakerNodeOptions = Readonly<{
   name: string
   config: RingConfig
+  calm?: Pick<MembershipOptions, 'failback' | 'spreads'> | undefined
   links: readonly Link[]
   api: MemoryObjects
   clock: SimClock
@@ -182,6 +188,7 @@ async function openRing(
   const log = createLog('info', (line) => lines.push(JSON.parse(line)))
   const responder = new Responder({ reflex, links, clock: program, log, excludeInterfaces: [] })
   const membership = await openMembership({
+    ...options.calm,
     responder,
     config,
     node: name,

@@ -5,6 +5,7 @@ import {
   choice,
   domainList,
   duration,
+  failbackTime,
   integer,
   listeningPlace,
   listeningPort,
@@ -118,6 +119,13 @@ export const SPEAKER_FLAGS = {
   }),
   'drain-on-cordon': toggle({
     help: 'hand over what a node announces while it is cordoned, as with its annotation metallb.io/drain',
+    initial: false,
+  }),
+  'l2-failback': failbackTime({
+    help: 'when a node that comes back takes its Layer 2 addresses again: immediate, after a duration, or manual',
+  }),
+  'l2-even-spread': toggle({
+    help: 'give no node more than 1.25 times the average number of Layer 2 addresses',
     initial: false,
   }),
   host: text({ help: 'address of this host', initial: '', env: 'METALLB_HOST', idle: 'nothing needs it' }),

@@ -46,6 +46,20 @@ export function integer(about: About<number> & Readonly<{ least: number; most: n
   return { ...rest, parse, expected: `a whole number from ${least} to ${most}`, isSwitch: false }
 }
 
+/** The longest delay of a timer is 24 days. */
+const LONGEST_FAILBACK_MS = 7 * 24 * 3_600_000
+
+/** The words of a GlobalService's `failback`. The value is in milliseconds, and 0 for `immediate`. */
+export function failbackTime(about: Readonly<{ help: string }>): Flag<number | 'manual'> {
+  const parse = (value: string) => {
+    if (value === 'immediate' || value === 'manual') return value === 'manual' ? value : 0
+    const ms = parseDuration(value) ?? 0
+    return ms >= 1000 && ms <= LONGEST_FAILBACK_MS ? ms : undefined
+  }
+  const expected = 'immediate, manual, or a duration from 1s to 168h, such as 10m'
+  return { ...about, initial: 0, shown: 'immediate', parse, expected, isSwitch: false }
+}
+
 /** A duration with Go's units (`100ms`), in milliseconds; 0 turns the feature off. Bounds and default are texts. */
 export function duration(
   about: Readonly<{ help: string; initial: string; least: string; most: string; env?: string }>,

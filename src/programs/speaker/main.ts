@@ -120,7 +120,9 @@ async function openParts(flags: SpeakerFlags, environment: Configured, log: Log)
   const { ignoreExcludeLabel, drainOnCordon } = bgp
   const common = { node, log, links, excludeInterfaces, drainOnCordon }
   const probesAnyPort = flags['health-check-annotation']
-  const membership = config && (await openMembership({ ...common, ...opened, config, discover, probesAnyPort }))
+  const calm = { failback: flags['l2-failback'], spreads: flags['l2-even-spread'] }
+  const membership =
+    config && (await openMembership({ ...common, ...opened, ...calm, config, discover, probesAnyPort }))
   const routing = await openPeering({ ...common, ...bgp, isRemoved, tookBareOpen })
   routing.onReadings(() => membership?.ring.say({ unheard: isUnheard([...routing.readings.peers()]) }))
   const conflicts = new Conflicts({ node, clock, log, isMember: (mac) => membership?.ring.hasMac(mac) ?? false })

@@ -6,9 +6,10 @@
 import type { Log } from '../../lib/log.ts'
 import type { Model } from '../../model/model.ts'
 import { type BgpPlan, planBgp } from '../../plan/bgp.ts'
-import { type L2Plan, planL2 } from '../../plan/l2.ts'
+import { type L2Plan, planL2, ticketOf } from '../../plan/l2.ts'
+import { Spread } from '../../plan/spread.ts'
 import type { World } from '../../plan/world.ts'
-import type { Known } from './catalog.ts'
+import type { Catalog, Known } from './catalog.ts'
 
 /** `bgp` is null if nothing asks for announcements by BGP. */
 export type Plans = Readonly<{ l2: L2Plan; bgp: BgpPlan | null }>
@@ -19,9 +20,30 @@ export class Planner {
   readonly #options: PlannerOptions
   /** The model by which each announced Service was planned. */
   readonly #announcedBy = new Map<string, Model>()
+  /** Services for which this node answers on Layer 2. */
+  readonly #answered = new Set<string>()
+  #spread: Spread | undefined
 
   constructor(options: PlannerOptions) {
     this.#options = options
+  }
+
+  /** The even spread for a new world. It starts empty when it is switched on, and all Services are planned again then. */
+  spreadIf(isOn: boolean): Spread | undefined {
+    this.#spread = isOn ? (this.#spread ?? new Spread()) : undefined
+    return this.#spread
+  }
+
+  /** Tells the even spread about the dirty Services, before they are planned, and adds the Services that they displace. */
+  *spread(dirty: Set<string>, catalog: Pick<Catalog, 'get'>, world: World): Generator<void> {
+    const spread = this.#spread
+    if (!spread) return
+    for (const key of Array.from(dirty)) {
+      const known = catalog.get(key)
+      const ticket = known ? ticketOf(known.service, known.endpoints, world) : null
+      for (const moved of spread.set(key, ticket)) dirty.add(moved)
+      yield
+    }
   }
 
   /** What this node announces for the Service. */
@@ -33,12 +55,15 @@ export class Planner {
     if (before && !l2.announce && l2.reason === 'ipNotAllowed') {
       // Pools and advertisements as they were; Nodes, live speakers and draining as they are now.
       const { nodes, peers } = world.model
-      const former = this.#plansIn({ ...world, model: { ...before, nodes, peers } }, known)
+      const spread = world.spread && this.#answered.has(key) ? { ownerOf: () => this.#options.node } : world.spread
+      const former = this.#plansIn({ ...world, spread, model: { ...before, nodes, peers } }, known)
       if (announces(former)) {
         this.#options.log.warn(`${l2.message}; until then it stays announced`, { service: key, code: l2.reason })
         return former
       }
     }
+    if (l2.announce) this.#answered.add(key)
+    else this.#answered.delete(key)
     if (announces(plans)) this.#announcedBy.set(key, world.model)
     else this.forget(key)
     return plans
@@ -47,6 +72,7 @@ export class Planner {
   /** The Service `namespace/name` is gone. */
   forget(key: string): void {
     this.#announcedBy.delete(key)
+    this.#answered.delete(key)
   }
 
   #plansIn(world: World, { service, endpoints }: Known): Plans {

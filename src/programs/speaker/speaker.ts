@@ -264,6 +264,7 @@ export class Speaker {
       for (const observer of this.#observers) observer.problems?.(own)
     }
     if (!this.#world) return
+    yield* this.#planner.spread(this.#dirty, this.#catalog, this.#world)
     for (const key of this.#dirty) {
       this.#dirty.delete(key)
       this.#plan(key, this.#world)
@@ -343,7 +344,7 @@ export class Speaker {
     }
     const view = membership.view()
     this.#members = view
-    return view && { ...own, ...view }
+    return view && { ...own, ...view, spread: this.#planner.spreadIf(view.spreads) }
   }
 
   #plan(key: string, world: World): void {

@@ -21,6 +21,7 @@ import { macOf } from '../../../os/kernel-readings.ts'
 import { openNetwork } from '../../../os/network.ts'
 import type { Discovery, DiscoveryPlace } from './discovery.ts'
 import { DrainSteps } from './drain-steps.ts'
+import { type Failback, type FailbackTime, openFailback } from './failback.ts'
 import { HealthGates, type HealthGatesOptions } from './health-gates.ts'
 import { Lookout, type LookoutOptions } from './lookout.ts'
 import type { Membership } from './membership.ts'
@@ -42,6 +43,10 @@ export type MembershipOptions = Readonly<{
   probesAnyPort: boolean
   /** --drain-on-cordon */
   drainOnCordon: boolean
+  /** --l2-failback; unset: immediate. */
+  failback?: FailbackTime
+  /** --l2-even-spread */
+  spreads?: boolean
   log: Log
   /** While there are other members, it answers only as long as this program runs normally. */
   responder: Responder
@@ -64,6 +69,8 @@ export type OpenMembership = Membership &
   Readonly<{
     ring: Ring
     config: RingConfig
+    /** Null: a node that comes back takes its addresses at once. */
+    failback: Failback | null
     /** The listener gets the Events about Services, which are otherwise logged. */
     onEvent(listener: (event: EventWrite) => void): void
   }>
@@ -80,7 +87,13 @@ export async function openMembership(options: MembershipOptions): Promise<OpenMe
   let nodes: ReadonlyMap<string, Node> = new Map()
   let hosts: ReadonlySet<string> = new Set()
   const reflex = config.watch && surroundings.openReflex()
-  const ring = await openRing(options, { ...surroundings, reflex, nodes: () => nodes, hosts: () => hosts })
+  const onRefuted = () => {
+    failback?.refuted()
+    responder.announceAgain()
+  }
+  const ring = await openRing(options, { ...surroundings, reflex, nodes: () => nodes, hosts: () => hosts, onRefuted })
+  const failback = openFailback(ring, { node, clock, failback: options.failback ?? 0 })
+  ring.say({ spreads: options.spreads ?? false })
   log.info('the ring of speakers is set up', { event: 'ringSettings', details: ringSettings(config) })
   const localOnes = () => localLinks(links.list(), excludeInterfaces)
   const lookout = new Lookout({
@@ -132,15 +145,20 @@ export async function openMembership(options: MembershipOptions): Promise<OpenMe
     hasBegun = true
     await lookout.claimed()
     gates.announces()
+    failback?.begins()
     ring.say({ announces: true })
   }
   return {
     ring,
     config,
+    failback,
     claims: lookout,
     onChange: (listener) => ring.onChange(listener),
     onEvent: (listener) => void (tellEvent = listener),
-    planned: (planned) => gates.planned(planned),
+    planned(planned) {
+      gates.planned(planned)
+      failback?.planned(planned)
+    },
     view() {
       const view = ring.view()
       gates.heard(ring.gates)
@@ -158,12 +176,14 @@ export async function openMembership(options: MembershipOptions): Promise<OpenMe
       hosts = new Set([...nodes.values()].flatMap(({ addresses }) => addresses.map(formatIp)))
       const own = nodes.get(node)
       if (own) drain.set(isDrained(own, { onCordon: drainOnCordon }), { hasBegun })
+      if (own) failback?.ordered(own.settle)
       if (new Set(before.keys()).symmetricDifference(nodes).size > 0) ring.seek()
     },
-    resync: () => ring.resync(),
+    resync: () => failback?.resumes(ring.resync()) ?? ring.resync(),
     leave: (services) => ring.leave(services),
     close() {
       drain.close()
+      failback?.close()
       beating?.cancel()
       lookout.close()
       gates.close()
@@ -178,11 +198,12 @@ type Around = Surroundings &
     nodes(): ReadonlyMap<string, Node>
     /** All addresses of the Nodes. */
     hosts(): ReadonlySet<string>
+    onRefuted(): void
   }>
 
 function openRing(options: MembershipOptions, around: Around): Promise<Ring> {
-  const { config, node, discover, responder, log } = options
-  const { network, clock, random, nodes, hosts } = around
+  const { config, node, discover, log } = options
+  const { network, clock, random, nodes, hosts, onRefuted } = around
   const { gossip, bind, key, watch } = config
   const start = randomStart(random)
   const common = { clock, random, log }
@@ -196,7 +217,7 @@ function openRing(options: MembershipOptions, around: Around): Promise<Ring> {
     openWatches: (hooks) => openWatches(options, around, { start, ...hooks }),
     discovery: discover({ nodes: () => nodes().values(), port: bind.port, own: { node, address: bind.address } }),
     macOf,
-    onRefuted: () => responder.announceAgain(),
+    onRefuted,
   })
 }
 

@@ -17,11 +17,14 @@
  *   9 mtu       u16 size of the largest packet on the link of the ring
  *  10 unplugged interfaces that advertisements name and that have no carrier: as `lacking`
  *  11 networks  each: u8 length of the prefix, plus 128 for IPv6 · the bytes that this length covers
+ *  13 seniority u8 1 if it waits · u32 its turn; only with --l2-failback
+ *  14 spreads   u8 1; only with --l2-even-spread
  */
 import { formatMac, fromHex, parseMac, toHex } from '../../../lib/bytes.ts'
 import { WIDTH } from '../../../lib/ip.ts'
 import { ipBytes, readIp } from '../../../lib/ip-bytes.ts'
 import { type Cidr, mask } from '../../../lib/prefix.ts'
+import type { Seniority } from '../../../plan/world.ts'
 import { decodeGates, encodeGates, type GateStates, gatesThatFit } from './gate-states.ts'
 
 /** memberlist's limit (MetaMaxSize). */
@@ -59,6 +62,10 @@ export type Metadata = Readonly<{
   macs: readonly string[]
   /** In bytes; 0: unknown. */
   mtu: number
+  /** Absent: it runs without --l2-failback. */
+  seniority?: Seniority
+  /** It runs with --l2-even-spread. */
+  spreads?: boolean
 }>
 
 const HEAD = [0x4d, 0x62, 1]
@@ -73,6 +80,8 @@ const KINDS = {
   mtu: 9,
   unplugged: 10,
   networks: 11,
+  seniority: 13,
+  spreads: 14,
 } as const
 const ANNOUNCES = 1
 const MUTE = 4
@@ -88,7 +97,7 @@ const IPV6 = 128
  */
 export function encodeMetadata(metadata: Metadata): Uint8Array {
   const { announces, mute, drained, unheard, version, watchPort, start, gates, lacking, macs, mtu } = metadata
-  const { unplugged, networks } = metadata
+  const { unplugged, networks, seniority, spreads } = metadata
   const flags = (announces ? ANNOUNCES : 0) | (mute ? MUTE : 0) | (drained ? DRAINED : 0) | (unheard ? UNHEARD : 0)
   const out = [...HEAD]
   const put = (kind: number, values: Iterable<readonly number[]>, mostBytes = METADATA_BYTES) => {
@@ -105,6 +114,8 @@ export function encodeMetadata(metadata: Metadata): Uint8Array {
   put(KINDS.watch, [[watchPort >> 8, watchPort & 0xff]])
   put(KINDS.start, [[...fromHex(start)]])
   if (mtu > 0) put(KINDS.mtu, [[(mtu >> 8) & 0xff, mtu & 0xff]])
+  if (seniority) put(KINDS.seniority, [encodeSeniority(seniority)])
+  if (spreads) put(KINDS.spreads, [[1]])
   put(KINDS.networks, (networks ?? []).map(encodeNetwork), NETWORK_BYTES)
   put(KINDS.unplugged, encodeNames(unplugged))
   put(KINDS.lacking, encodeNames(lacking))
@@ -155,7 +166,17 @@ function parse(bytes: Uint8Array): Metadata | null {
     networks: (flags & KNOWS_NETWORKS) === 0 ? null : decodeNetworks(field('networks').subarray(0, NETWORK_BYTES)),
     macs: chunks(field('macs'), 6).map(formatMac),
     mtu: field('mtu').length < 2 ? 0 : word(field('mtu'), 0),
+    ...(field('seniority').length >= 5 && { seniority: decodeSeniority(field('seniority')) }),
+    ...(field('spreads')[0] === 1 && { spreads: true }),
   }
+}
+
+function encodeSeniority({ waits, turn }: Seniority): number[] {
+  return [Number(waits), ...[24, 16, 8, 0].map((shift) => (turn >>> shift) & 0xff)]
+}
+
+function decodeSeniority(bytes: Uint8Array): Seniority {
+  return { waits: bytes[0] === 1, turn: word(bytes, 1) * 0x1_0000 + word(bytes, 3) }
 }
 
 function encodeNames(names: ReadonlySet<string>): number[][] {

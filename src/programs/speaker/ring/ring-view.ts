@@ -2,7 +2,7 @@
 /** The ring as the plan sees it: which nodes may announce, what each lacks, and whose health checks fail. */
 import type { Cidr } from '../../../lib/prefix.ts'
 import { NodeNetworks } from '../../../plan/networks.ts'
-import type { World } from '../../../plan/world.ts'
+import type { Seniority, World } from '../../../plan/world.ts'
 import type { GateTally } from './gate-tally.ts'
 import type { Metadata } from './ring-metadata.ts'
 
@@ -19,6 +19,9 @@ export type RingView = Required<Pick<World, 'speakers' | 'interfaces' | 'unplugg
     drained: NonNullable<World['drained']>
     unaware: NonNullable<World['unaware']>
     unheard: NonNullable<World['unheard']>
+    seniority: World['seniority']
+    /** All members run with --l2-even-spread. */
+    spreads: boolean
     /** By node, a text that changes when its interfaces or networks do. */
     links: ReadonlyMap<string, string>
     /** Has the current answer for any gate, since a Service may ask for one that is new on this node. */
@@ -49,8 +52,21 @@ export function ringView(members: readonly RingMember[], tally: GateTally): Ring
   tally.update(gates, { beginner: members.find(({ begins }) => begins)?.name ?? null, unheard })
   // Sessions may come and go. To all Services they only matter while a node is drained; the tally knows the others.
   const sets = [speakers, mute, drained, unaware, drained.size > 0 ? unheard : []]
-  const fingerprint = JSON.stringify([...sets.map((names) => [...names]), [...told.links], hasOlderSpeaker])
-  return { speakers, ...told, hasOlderSpeaker, mute, drained, unaware, unheard, failing: tally, fingerprint }
+  const calm = calmOf(ordered)
+  const rules = [hasOlderSpeaker, calm.spreads, [...(calm.seniority ?? [])]]
+  const fingerprint = JSON.stringify([...sets.map((names) => [...names]), [...told.links], rules])
+  return { speakers, ...told, ...calm, hasOlderSpeaker, mute, drained, unaware, unheard, failing: tally, fingerprint }
+}
+
+/** All speakers must elect the same node, so each of these rules counts only while every member says that it has it. */
+function calmOf(members: readonly RingMember[]): Pick<RingView, 'seniority' | 'spreads'> {
+  const spreads = members.every(({ metadata }) => metadata?.spreads)
+  const seniority = new Map<string, Seniority>()
+  for (const { name, metadata } of members) {
+    if (!metadata?.seniority) return { seniority: undefined, spreads }
+    if (metadata.announces) seniority.set(name, metadata.seniority)
+  }
+  return { seniority, spreads }
 }
 
 /** The speakers that have gone since the earlier view, or whose interfaces have changed. */

@@ -15,6 +15,7 @@ const node = (fields: Partial<Node> = {}): Node => ({
   excluded: false,
   leaving: null,
   drain: null,
+  settle: null,
   cordoned: false,
   ...fields,
 })
