@@ -12,6 +12,7 @@ import { text } from 'node:stream/consumers'
 import { after, before, test } from 'node:test'
 import { apply } from '../../lab/cluster/apply.ts'
 import { endpointSlice, service } from '../../lab/cluster/objects.ts'
+import { observed } from '../../lab/cluster/observe.ts'
 import { scratchDirectory } from '../../lab/cluster/scratch.ts'
 import { monotonicMs } from '../../lab/failover-record.ts'
 import { Prober } from '../lab/failover-prober.ts'
@@ -23,7 +24,9 @@ const METALLB = join(import.meta.dirname, '../../bin/metallb')
 /** The client asks every 5 ms. After a crash, it takes 400 ms before anybody else answers. */
 const NO_GAP_MS = 300
 const EXAMPLE = join(import.meta.dirname, '../../examples/failover-test')
+const STATES = '/apis/metallb.io/v1beta1/namespaces/metallb-system/configurationstates'
 const JOB = 'system:serviceaccount:metallb-system:failover-test'
+const MANUAL = ['--l2-failback=manual']
 let scene: RingScene
 let prober: Prober
 let drainedAtMs = 0
@@ -36,8 +39,8 @@ before(async () => {
   await prober.ready()
   const { kubectl, kubeconfig } = scene.server
   execFileSync(kubectl, ['--kubeconfig', kubeconfig, 'apply', '-f', EXAMPLE], { stdio: 'pipe' })
-  await scene.start('node-1')
-  await scene.start('node-2')
+  await scene.start('node-1', MANUAL)
+  await scene.start('node-2', MANUAL)
   await scene.watching()
   await prober.settled(scene.macOf('node-1'))
   await scene.statusNames('web', 'node-1')
@@ -61,12 +64,12 @@ async function serveOn(node: string, address: string): Promise<void> {
 
 /**
  * kubectl where there are no kubelets: `exec` runs on the client's host, whatever the Pod. All else is done with the
- * rights of the example's Job.
+ * rights of the example's Job, unless `isAdministrator`.
  */
-function kubectlDirectory(): string {
+function kubectlDirectory(isAdministrator: boolean): string {
   const directory = scratchDirectory('kubectl')
   const script = `#!/bin/sh
-[ "$1" = exec ] || exec ${scene.server.kubectl} --as=${JOB} "$@"
+[ "$1" = exec ] || exec ${scene.server.kubectl} ${isAdministrator ? '' : `--as=${JOB}`} "$@"
 case "$*" in *impostor*) echo 'the impostor is asked' >&2; exit 1 ;; esac
 while [ "$1" != -- ]; do shift; done
 shift 2
@@ -77,7 +80,7 @@ exec ip netns exec client ${METALLB} "$@"
 }
 
 async function metallb(...args: readonly string[]): Promise<{ status: number | null; out: string; err: string }> {
-  const path = `${kubectlDirectory()}:${process.env['PATH']}`
+  const path = `${kubectlDirectory(args[0] === 'settle')}:${process.env['PATH']}`
   const env = { ...process.env, PATH: path, KUBECONFIG: scene.server.kubeconfig }
   const child = spawn(SCRIPT, args, { env, stdio: ['ignore', 'pipe', 'pipe'] })
   const ended = once(child, 'close')
@@ -102,6 +105,20 @@ test('undrain: it takes its address back', async () => {
   const [address = ''] = prober.ips
   const gapMs = prober.record.longestSilenceMs(address, { fromMs: drainedAtMs, toMs: monotonicMs() - 100 })
   assert.ok(gapMs <= NO_GAP_MS, `nobody answered for ${gapMs} ms`)
+})
+
+test('settle: a node that comes back leaves its address to the other node until the user says so', async () => {
+  await scene.on('node-1').kill()
+  await prober.settled(scene.macOf('node-2'))
+  await scene.start('node-1', MANUAL)
+  const waits = (state: unknown) => JSON.stringify(state ?? {}).includes('kubectl metallb settle node-1')
+  await observed(scene.server.client, { path: STATES, name: 'speaker-node-1' }, waits, 'node-1 says that it waits')
+  await prober.settled(scene.macOf('node-2'))
+  const { status, out, err } = await metallb('settle', 'node-1')
+  assert.deepEqual([status, out], [0, 'node-1 is settled, and answers for its own addresses\n'], err)
+  assert.equal((await metallb('settle', '--all')).out, 'nothing to do: no speaker says that it waits\n')
+  await prober.settled(scene.macOf('node-1'))
+  await scene.statusNames('web', 'node-1')
 })
 
 /** A Pod of a tenant, who labels it as our speakers are. It comes before them in every list, and must not be the client. */

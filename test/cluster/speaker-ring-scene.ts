@@ -88,7 +88,7 @@ export class RingScene {
   }
 
   /** Starts a node's speaker as its DaemonSet would; it has said that it is ready. */
-  async start(node: NodeName): Promise<ClusterProgram> {
+  async start(node: NodeName, flags: readonly string[] = []): Promise<ClusterProgram> {
     const place = ['--kubeconfig', this.server.kubeconfigFor('speaker'), '--run-dir', this.runDirectory(node)]
     const env = {
       METALLB_NODE_NAME: node,
@@ -99,7 +99,7 @@ export class RingScene {
       METALLB_ML_SECRET_KEY_PATH: this.#key,
     }
     const within = ['ip', 'netns', 'exec', node]
-    const speaker = new ClusterProgram(['speaker', '--log-level=debug', ...place], { env, within })
+    const speaker = new ClusterProgram(['speaker', '--log-level=debug', ...place, ...flags], { env, within })
     this.#speakers.set(node, speaker)
     await speaker.said('ready')
     return speaker

@@ -88,7 +88,7 @@ test('in a rolling update no return moves an address, and a node that waits answ
 })
 
 test('the even spread holds while Services and nodes come and go', async () => {
-  const cluster = await SpeakerCluster.of({ nodes: 5, services: 12 }, SPREAD)
+  const cluster = await SpeakerCluster.of({ nodes: 5, services: 8 }, SPREAD)
   const isEven = (nodes: number) => {
     const room = Math.ceil((1.25 * cluster.ips.length) / nodes)
     assert.deepEqual(cluster.notOwnedOnce(), [])
@@ -125,7 +125,7 @@ test("beside a speaker like MetalLB's, neither counts: 0 of 150 owners differ", 
 })
 
 test('a speaker without the even spread switches it off for all', async () => {
-  const cluster = await SpeakerCluster.of({ nodes: 5, services: 12 }, SPREAD)
+  const cluster = await SpeakerCluster.of({ nodes: 5, services: 8 }, SPREAD)
   await cluster.terminate(cluster.node(0))
   await cluster.restart(0)
   await cluster.advance(2_000)

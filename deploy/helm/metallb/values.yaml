@@ -235,6 +235,12 @@ speaker:
       - ^nerdctl.*
   # Also announce from nodes that are excluded from external load balancers.
   ignoreExcludeLB: false
+  # Which node answers for a Layer 2 address (docs/guides/layer2.md). Each counts only while all speakers have it.
+  layer2:
+    # When a node that comes back takes its addresses again: immediate, a duration such as 10m, or manual.
+    failback: immediate
+    # No node gets more than 1.25 times the average number of addresses.
+    evenSpread: false
   extraContainers: []
 
 # Announces one address from several clusters (docs/guides/several-clusters.md).

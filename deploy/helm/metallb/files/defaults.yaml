@@ -232,6 +232,8 @@ speaker.excludeInterfaces.names:
   - ^lxc.*
   - ^nerdctl.*
 speaker.ignoreExcludeLB: false
+speaker.layer2.failback: immediate
+speaker.layer2.evenSpread: false
 speaker.extraContainers: []
 fleet.enabled: false
 fleet.cluster: ""

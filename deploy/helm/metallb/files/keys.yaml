@@ -308,6 +308,9 @@ speaker:
     enabled:
     names:
   ignoreExcludeLB:
+  layer2:
+    failback:
+    evenSpread:
   tlsMinVersion:
   tlsCipherSuites:
   wanConfig:

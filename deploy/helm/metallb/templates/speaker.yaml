@@ -59,6 +59,12 @@ spec:
             {{- if .ignoreExcludeLB }}
             - --ignore-exclude-lb
             {{- end }}
+            {{- if ne ((.layer2).failback | default "immediate") "immediate" }}
+            - --l2-failback={{ .layer2.failback }}
+            {{- end }}
+            {{- if (.layer2).evenSpread }}
+            - --l2-even-spread
+            {{- end }}
           env:
             - name: METALLB_NODE_NAME
               valueFrom: {fieldRef: {apiVersion: v1, fieldPath: spec.nodeName}}
