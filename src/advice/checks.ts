@@ -105,6 +105,7 @@ export const CHECKS: readonly Check[] = [
   onNodes('nodes', 'no other program speaks BGP with our routers', 'bgpPortTaken'),
   onNodes('nodes', 'the nodes have the interfaces that advertisements name', 'interfaceMissing'),
   onNodes('nodes', 'the interfaces for Layer 2 have a carrier', 'noCarrier'),
+  onNodes('nodes', 'no node waits for its failback', 'nodeWaits'),
   { group: 'bgp sessions', title: 'all BGP sessions are established', find: findSessionsDown },
   {
     group: 'configuration',

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { randomFrom } from '../../test/sim/speaker-node-cluster.ts'
 import { parseIp } from '../lib/ip.ts'
 import { rankingOf } from './election.ts'
-import { Spread, type SpreadTicket } from './spread.ts'
+import { EvenSpread, type SpreadTicket } from './spread.ts'
 
 const textOf = (number: number) => `10.0.${number >> 8}.${number & 255}`
 
@@ -33,7 +33,7 @@ test('1,000 random rings: no node has more than its room, history does not matte
   let [changes, moves] = [0, 0]
   for (let ring = 0; ring < 1000; ring++) {
     const nodes = Array.from({ length: 2 + below(11) }, (_, at) => `ring${ring}-node${at}`)
-    const [spread, numbers] = [new Spread(), new Set<number>()]
+    const [spread, numbers] = [new EvenSpread(), new Set<number>()]
     const owners = () => new Map([...numbers].map(textOf).map((ip) => [ip, spread.ownerOf(ip)]))
     const toggle = (number: number) => {
       const isNew = !numbers.delete(number)
@@ -57,7 +57,7 @@ test('1,000 random rings: no node has more than its room, history does not matte
 })
 
 test('Services that share an address count once, and have one owner until the last of them goes', () => {
-  const spread = new Spread()
+  const spread = new EvenSpread()
   const nodes = ['a', 'b']
   for (const key of ['x', 'y', 'z']) spread.set(key, ticket('10.0.0.1', nodes))
   const owner = spread.ownerOf('x')
@@ -67,14 +67,14 @@ test('Services that share an address count once, and have one owner until the la
 })
 
 test('an address with other rivals is spread among these', () => {
-  const spread = new Spread()
+  const spread = new EvenSpread()
   for (let at = 0; at < 9; at++) spread.set(`s${at}`, ticket(textOf(at), ['a', 'b']))
   spread.set('s0', ticket(textOf(0), ['c']))
   assert.equal(spread.ownerOf('s0'), 'c')
 })
 
 test('one change among 10,000 addresses concerns few others', () => {
-  const spread = new Spread()
+  const spread = new EvenSpread()
   const nodes = ['a', 'b', 'c']
   for (let at = 0; at < 10_000; at++) spread.set(textOf(at), ticket(textOf(at), nodes))
   for (let at = 0; at < 100; at++) assert.ok(spread.set(textOf(at), null).size <= 3)

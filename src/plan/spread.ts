@@ -14,7 +14,7 @@ const LOAD_FACTOR = 1.25
 export type SpreadTicket = Readonly<{ text: string; ip: Ip; rivals: readonly string[] }>
 
 /** Addresses with the same rivals are spread together. */
-export class Spread {
+export class EvenSpread {
   readonly #groups = new Map<string, Group>()
   readonly #joined = new Map<string, Readonly<{ group: Group; text: string }>>()
 

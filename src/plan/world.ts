@@ -3,7 +3,7 @@
 import type { Model } from '../model/model.ts'
 import type { GateKey } from './gate.ts'
 import type { NodeNetworks } from './networks.ts'
-import type { Spread } from './spread.ts'
+import type { EvenSpread } from './spread.ts'
 
 /** A speaker with --l2-failback. `turn`: a later return has a higher one. `waits`: it has not been settled since. */
 export type Seniority = Readonly<{ turn: number; waits: boolean }>
@@ -41,7 +41,7 @@ export type World = Readonly<{
   /** By node; absent: a speaker of the ring runs without --l2-failback, so a node that comes back wins again at once. */
   seniority?: ReadonlyMap<string, Seniority> | undefined
   /** The owners by the even spread; absent: a speaker of the ring runs without it. */
-  spread?: Pick<Spread, 'ownerOf'> | undefined
+  spread?: Pick<EvenSpread, 'ownerOf'> | undefined
   /** Nodes that have a BGP session with no router, so they announce no routes; absent: none. */
   unheard?: ReadonlySet<string>
   /** The strict Services that our own node may announce now, by `namespace/name`; absent: their annotations say so. */

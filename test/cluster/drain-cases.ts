@@ -107,11 +107,12 @@ test('undrain: it takes its address back', async () => {
   assert.ok(gapMs <= NO_GAP_MS, `nobody answered for ${gapMs} ms`)
 })
 
+const waits = (state: unknown) => JSON.stringify(state ?? {}).includes('kubectl metallb settle node-1')
+
 test('settle: a node that comes back leaves its address to the other node until the user says so', async () => {
   await scene.on('node-1').kill()
   await prober.settled(scene.macOf('node-2'))
   await scene.start('node-1', MANUAL)
-  const waits = (state: unknown) => JSON.stringify(state ?? {}).includes('kubectl metallb settle node-1')
   await observed(scene.server.client, { path: STATES, name: 'speaker-node-1' }, waits, 'node-1 says that it waits')
   await prober.settled(scene.macOf('node-2'))
   const { status, out, err } = await metallb('settle', 'node-1')

@@ -20,6 +20,7 @@ import { isSpeakerPod } from '../daemon/speaker-pods.ts'
 const FRESH_MS = 10_000
 const SPEAKER = 'speaker'
 const RUNNING = 'Running'
+const EVEN_SPREAD = '--l2-even-spread'
 const DRAIN_ON_CORDON = '--drain-on-cordon'
 
 export type SpeakerSurveyOptions = Readonly<{ api: KubeApi; namespace: string; clock: Clock; log: Log }>
@@ -37,10 +38,14 @@ const LONGEST_FINDING = 500
 export type LinkFindings = Readonly<Partial<Record<(typeof LINK_CODES)[number], string>>>
 
 /**
- * Running speakers, by node. `drainsOnCordon`: it runs with --drain-on-cordon, which only speakers have. `links` is absent
+ * Running speakers, by node. `drainsOnCordon`: it runs with --drain-on-cordon, which only speakers have.
+ * `calmFlag`: a flag by which another node than the first by the hash may answer. `links` is absent
  * if it reports nothing about its interfaces.
  */
-export type RunningSpeakers = ReadonlyMap<string, Readonly<{ drainsOnCordon: boolean; links?: LinkFindings }>>
+export type RunningSpeakers = ReadonlyMap<
+  string,
+  Readonly<{ drainsOnCordon: boolean; calmFlag?: string; links?: LinkFindings }>
+>
 
 type Survey = Readonly<{
   running: RunningSpeakers
@@ -95,7 +100,7 @@ export class SpeakerSurvey {
       this.#collect(PODS, (pod) => {
         const [node, state] = [isSpeakerPod(pod) ? textAt(pod, 'spec', 'nodeName') : '', stateOf(pod)]
         if (state !== RUNNING) stalled.set(node, state)
-        return [state === RUNNING ? node : '', { drainsOnCordon: drainsOnCordon(pod) }]
+        return [state === RUNNING ? node : '', flagsOf(pod)]
       }),
       this.#collect(CONFIGURATION_STATES, (state) => [textAt(state, 'metadata', 'name'), linkFindingsIn(state)]),
     ])
@@ -166,7 +171,11 @@ function stateOf(pod: unknown): string {
   return words.find((word) => word !== RUNNING && /^[A-Za-z]{1,40}$/.test(word)) ?? 'Pending'
 }
 
-function drainsOnCordon(pod: unknown): boolean {
+function flagsOf(pod: unknown): Readonly<{ drainsOnCordon: boolean; calmFlag?: string }> {
   const speaker = listAt(pod, 'spec', 'containers').find((one) => textAt(one, 'name') === SPEAKER)
-  return listAt(speaker, 'args').some((arg) => arg === DRAIN_ON_CORDON || arg === `${DRAIN_ON_CORDON}=true`)
+  const args = listAt(speaker, 'args').map(String)
+  const isOn = (flag: string) => args.includes(flag) || args.includes(`${flag}=true`)
+  const waits = args.some((arg) => /^--l2-failback=(?!immediate)/.test(arg))
+  const calmFlag = isOn(EVEN_SPREAD) ? EVEN_SPREAD : waits && '--l2-failback'
+  return { drainsOnCordon: isOn(DRAIN_ON_CORDON), ...(calmFlag && { calmFlag }) }
 }

@@ -51,13 +51,14 @@ const LONGEST_FAILBACK_MS = 7 * 24 * 3_600_000
 
 /** The words of a GlobalService's `failback`. The value is in milliseconds, and 0 for `immediate`. */
 export function failbackTime(about: Readonly<{ help: string }>): Flag<number | 'manual'> {
-  const parse = (value: string) => {
-    if (value === 'immediate' || value === 'manual') return value === 'manual' ? value : 0
-    const ms = parseDuration(value) ?? 0
-    return ms >= 1000 && ms <= LONGEST_FAILBACK_MS ? ms : undefined
-  }
   const expected = 'immediate, manual, or a duration from 1s to 168h, such as 10m'
-  return { ...about, initial: 0, shown: 'immediate', parse, expected, isSwitch: false }
+  return { ...about, initial: 0, shown: 'immediate', parse: parseFailback, expected, isSwitch: false }
+}
+
+function parseFailback(value: string): number | 'manual' | undefined {
+  if (value === 'immediate' || value === 'manual') return value === 'manual' ? value : 0
+  const ms = parseDuration(value) ?? 0
+  return ms >= 1000 && ms <= LONGEST_FAILBACK_MS ? ms : undefined
 }
 
 /** A duration with Go's units (`100ms`), in milliseconds; 0 turns the feature off. Bounds and default are texts. */

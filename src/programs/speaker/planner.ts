@@ -7,7 +7,7 @@ import type { Log } from '../../lib/log.ts'
 import type { Model } from '../../model/model.ts'
 import { type BgpPlan, planBgp } from '../../plan/bgp.ts'
 import { type L2Plan, planL2, ticketOf } from '../../plan/l2.ts'
-import { Spread } from '../../plan/spread.ts'
+import { EvenSpread } from '../../plan/spread.ts'
 import type { World } from '../../plan/world.ts'
 import type { Catalog, Known } from './catalog.ts'
 
@@ -22,15 +22,15 @@ export class Planner {
   readonly #announcedBy = new Map<string, Model>()
   /** Services for which this node answers on Layer 2. */
   readonly #answered = new Set<string>()
-  #spread: Spread | undefined
+  #spread: EvenSpread | undefined
 
   constructor(options: PlannerOptions) {
     this.#options = options
   }
 
   /** The even spread for a new world. It starts empty when it is switched on, and all Services are planned again then. */
-  spreadIf(isOn: boolean): Spread | undefined {
-    this.#spread = isOn ? (this.#spread ?? new Spread()) : undefined
+  spreadIf(isOn: boolean): EvenSpread | undefined {
+    this.#spread = isOn ? (this.#spread ?? new EvenSpread()) : undefined
     return this.#spread
   }
 

@@ -234,6 +234,9 @@ function passedOverNodes(service: Service, { endpoints, world, row, speakers }: 
   const place = order.findIndex((node) => answering.has(node))
   return new Map(
     order.slice(0, Math.max(place, 0)).map((node) => {
+      const rule = speakers?.get(node)?.calmFlag
+      if (rule && reportOf(node, speakers) === '')
+        return [node, fact(null, `comes first by the hash, but ${order[place]} answers, as ${rule} allows`, node)]
       const why =
         reportOf(node, speakers) || '; its speaker may be down, or lack a carrier, a network or a health check'
       return [node, fact(false, `comes first in the election, but ${order[place]} answers${why}`, node)]

@@ -144,7 +144,18 @@ test('a cordoned node whose speaker runs with --drain-on-cordon is not the one t
 const NO_CARRIER = 'there is no carrier on eth1'
 const OFF = { spec: { taints: [{ key: 'node.kubernetes.io/out-of-service' }] } }
 /** Name, node-1 (which comes first for the address), what its speaker reports, the node that answers, and the facts. */
-const PASSED_OVER: [string, object, LinkFindings, string | null, string[]][] = [
+const PASSED_OVER: [string, object, LinkFindings, string | null, string[], flags?: object][] = [
+  [
+    'is passed over by the even spread',
+    {},
+    {},
+    'node-2',
+    [
+      'null node-1: comes first by the hash, but node-2 answers, as --l2-even-spread allows',
+      'true node-2: should answer ARP and NDP requests, and its speaker says that it does',
+    ],
+    { calmFlag: '--l2-even-spread' },
+  ],
   [
     'has no carrier',
     {},
@@ -186,12 +197,12 @@ const PASSED_OVER: [string, object, LinkFindings, string | null, string[]][] = [
     ],
   ],
 ]
-for (const [name, first, links, answering, facts] of PASSED_OVER) {
+for (const [name, first, links, answering, facts, flags] of PASSED_OVER) {
   test(`the first node of the election ${name}`, async () => {
     const nodes = [core('Node', 'node-1', first, { namespace: '' }), node('node-2')]
     const objects = [...OBJECTS.filter(({ kind }) => kind !== 'Node'), ...nodes]
     const speakers = new Map([
-      ['node-1', { drainsOnCordon: false, links }],
+      ['node-1', { drainsOnCordon: false, links, ...flags }],
       ['node-2', { drainsOnCordon: false, links: {} }],
     ])
     const cluster = { ...NO_CLUSTER, speakers: () => Promise.resolve(speakers) }

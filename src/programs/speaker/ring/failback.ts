@@ -4,9 +4,10 @@
  * (--l2-failback). A node that comes back takes the next turn after all that it has heard of. While it waits, it answers
  * only where no node with an earlier turn can. The wait ends after a time, or when somebody settles the node.
  */
+
+import type { Finding } from '../../../advice/finding.ts'
 import type { Clock, Timer } from '../../../lib/clock.ts'
 import type { Seniority } from '../../../plan/world.ts'
-import type { Finding } from '../../daemon/finding.ts'
 import type { Planned } from '../planned.ts'
 import type { Ring } from './ring.ts'
 import { decodeMetadata } from './ring-metadata.ts'
