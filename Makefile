@@ -66,7 +66,7 @@ endif
 build: native ## Build dist/: the bundle, its native part and a launcher
 	@node tools/bundle.ts
 
-image: packages-image build ## Build the container images controller and speaker in build/image/
+image: packages-image build ## Build the container images controller, speaker and connections in build/image/
 	@node tools/image.ts
 
 image-debug: packages-image-debug build ## Build the same images, and also variants with the tag -debug that contain sh, ping, nc, ip and tcpdump

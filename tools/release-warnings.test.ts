@@ -38,6 +38,7 @@ for (const [name, body, warning] of ANSWERS) {
 const withLibc = (Version: string): ImageContents => ({
   architecture: 'amd64',
   distribution: 'debian-12',
+  hasNode: true,
   system: [{ Package: 'libc6', Source: 'glibc', Version }],
 })
 

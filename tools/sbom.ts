@@ -1,18 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What an image contains, as a bill of materials in the form of CycloneDX 1.6, by which scanners look for advisories. */
-import { readdirSync, readFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import manifest from '../package.json' with { type: 'json' }
 import type { Architecture } from './oci.ts'
 
 /** A package of Debian in an image, by the fields of its status file. */
 export type SystemPackage = Readonly<{ Package: string; Source: string; Version: string }>
-/** What the images of one architecture have in common. */
+/** What an image contains. */
 export type ImageContents = Readonly<{
   architecture: Architecture
   system: readonly SystemPackage[]
   /** As in `debian-12`. */
   distribution: string
+  /** Whether it has Node and the bundle. */
+  hasNode: boolean
 }>
 type Component = Readonly<{
   type: 'application' | 'library' | 'container'
@@ -23,13 +25,14 @@ type Component = Readonly<{
   components?: readonly Component[]
 }>
 
-/** Reads what tools/image-files has noted in the first of the `folders`. */
-export function readContents(architecture: Architecture, [system = '']: readonly string[]): ImageContents {
+/** Reads what tools/image-files has noted in the folder of the first layer. */
+export function readContents(architecture: Architecture, system: string): ImageContents {
   const status = join(system, 'var/lib/dpkg/status.d')
   const { ID, VERSION_ID } = fieldsOf(readFileSync(join(system, 'etc/os-release'), 'utf8'), '=')
   return {
     architecture,
     distribution: `${ID}-${VERSION_ID}`,
+    hasNode: existsSync(join(system, 'usr/lib/metallb/node')),
     system: readdirSync(status).map((name) => {
       const { Package = name, Source = name, Version = '' } = fieldsOf(readFileSync(join(status, name), 'utf8'), ': ')
       return { Package, Source, Version }
@@ -54,14 +57,14 @@ export function billOf({
     specVersion: '1.6',
     version: 1,
     metadata: { component: { type: 'container', name, version: digest, purl } satisfies Component },
-    components: [...ownComponents(), nodeComponent(), ...systemComponents(contents)],
+    components: [...ownComponents(contents), ...systemComponents(contents)],
   }
 }
 
-function ownComponents(): Component[] {
+function ownComponents({ hasNode }: ImageContents): Component[] {
   const { name, version, dependencies } = manifest
   const own = { type: 'application', name, version, purl: `pkg:generic/${name}@${version}` } as const
-  return [own, ...Object.entries(dependencies).map((entry) => library('npm', entry))]
+  return hasNode ? [own, ...Object.entries(dependencies).map((entry) => library('npm', entry)), nodeComponent()] : [own]
 }
 
 function library(kind: 'npm' | 'generic', [name, version]: readonly [string, string]): Component {

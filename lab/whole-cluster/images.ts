@@ -3,7 +3,7 @@
 import { existsSync, mkdirSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { Fault } from '../../src/lib/fault.ts'
-import { ownPlatform } from '../../tools/image.ts'
+import { ownPlatform, PROGRAMS } from '../../tools/image.ts'
 import { Layout } from '../../tools/oci.ts'
 import { run } from '../command.ts'
 
@@ -19,7 +19,7 @@ export type ImageKind = '' | '-debug'
 
 /** Archives of all images that a node needs; throws ImageFault where ours are not there. */
 export async function imageArchives(directory: string, kind: ImageKind): Promise<string[]> {
-  const ours = ['controller', 'speaker'].map((name) => join(BUILT, `${name}${kind}.tar`))
+  const ours = Object.keys(PROGRAMS).map((name) => join(BUILT, `${name}${kind}.tar`))
   const missing = ours.find((file) => !existsSync(file))
   if (missing) throw new Fault({ code: 'notBuilt' }, `there is no ${missing}; make image${kind} builds it`)
   return [await buildImage(directory, PAUSE), await buildImage(directory, WEB), ...ours]

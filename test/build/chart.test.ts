@@ -170,6 +170,7 @@ const REFUSED: [name: string, values: string, says: RegExp][] = [
     `fleet: {${FLEET}, balancer: {enabled: true, address: 192.0.2.80, ports: {80: shop}}}`,
     /fleet.*balancer.*ports.*pattern/s,
   ],
+  ['connections: on, which YAML reads as true', 'speaker: {connections: on}', /speaker.*connections.*reject.*find/s],
   ['a digest without its kind', 'speaker: {image: {digest: abc}}', /speaker.*image.*digest/s],
 ]
 for (const [name, values, says] of REFUSED) {
@@ -200,6 +201,25 @@ test('what MetalLB ignores changes nothing and gets a line, but the keys of Helm
   const notice = /^# (\S+) has no effect: .*\n/gm
   assert.deepEqual([...text.matchAll(notice)].map(([, key = '']) => key).toSorted(), Object.keys(STRAY))
   assert.ok(text.replaceAll(notice, '') === render(''))
+})
+
+test('speaker.connections adds a container with NET_ADMIN; the speaker keeps NET_RAW, and `off` adds nothing', () => {
+  assert.ok(render('speaker: {connections: off}') === render(''))
+  assert.doesNotMatch(render(''), /NET_ADMIN/)
+  for (const mode of ['reject', 'find']) {
+    const daemonSet = parseAllDocuments(render(`speaker: {connections: ${mode}}`)).find(
+      (one) => one.get('kind') === 'DaemonSet',
+    )
+    const containers = listAt(daemonSet?.toJS(), 'spec', 'template', 'spec', 'containers')
+    assert.deepEqual(
+      containers.map((container) => fieldAt(container, 'securityContext', 'capabilities')),
+      ['NET_RAW', 'NET_ADMIN'].map((capability) => ({ drop: ['ALL'], add: [capability] })),
+    )
+    assert.partialDeepStrictEqual(containers, [
+      { args: [`--connections=${mode}`] },
+      { image: 'localhost/metallb-ts/connections:v0.1.0', args: ['--packets-per-second=100000'] },
+    ])
+  }
 })
 
 test('a key cannot end the comment that names it', () => {

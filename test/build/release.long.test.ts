@@ -15,7 +15,8 @@ const ROOT = join(import.meta.dirname, '../..')
 const RELEASE = join(ROOT, 'build/release')
 const REGISTRY = 'registry.example.org/team'
 const { version }: { version: string } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'))
-const IMAGES = ['controller', 'speaker'].map((name) => `${REGISTRY}/metallb-ts/${name}:v${version}`)
+const NAMES = ['controller', 'speaker', 'connections']
+const IMAGES = NAMES.map((name) => `${REGISTRY}/metallb-ts/${name}:v${version}`)
 const ARCHITECTURES = ['amd64', 'arm64']
 const MAX_IMAGE_BYTES = 130 * 2 ** 20
 
@@ -89,7 +90,7 @@ test('images, list and manifests have the same names, with the registry that was
     )
   }
   const manifests = read('metallb-native.yaml')
-  for (const name of IMAGES) assert.ok(manifests.includes(`image: ${name}\n`), name)
+  for (const name of IMAGES.slice(0, 2)) assert.ok(manifests.includes(`image: ${name}\n`), name)
   const own = readFileSync(join(ROOT, 'deploy/manifests/metallb-native.yaml'), 'utf8')
   assert.equal(manifests.replaceAll(`${REGISTRY}/`, 'localhost/'), own)
 })
@@ -113,12 +114,15 @@ type Bill = Readonly<{
 
 for (const architecture of ARCHITECTURES) {
   test(`the image for ${architecture} is small, and its bill of materials names everything that has a licence in it`, () => {
-    for (const name of ['controller', 'speaker']) {
+    for (const name of NAMES) {
       const images = imagesOf(`${REGISTRY}/metallb-ts/${name}:v${version}`)
       const image = images.find(({ platform }) => platform?.architecture === architecture)
       assert.ok(image)
       const root = unpack(image)
-      assert.ok(Number.parseInt(run('du', '--summarize', '--bytes', root), 10) < MAX_IMAGE_BYTES)
+      assert.ok(
+        Number.parseInt(run('du', '--summarize', '--bytes', root), 10) <
+          (name === 'connections' ? 5e6 : MAX_IMAGE_BYTES),
+      )
       const bill: Bill = JSON.parse(read(`${name}-v${version}-${architecture}.cdx.json`))
       assert.equal(bill.bomFormat, 'CycloneDX')
       assert.equal(bill.metadata.component.version, image.digest)
@@ -149,6 +153,11 @@ test('the programs of the arm64 image run on such a processor, with their native
   assert.equal(node('--eval', load, join(root, 'usr/lib/metallb/metallb.node')), 'arm64 function\n')
 })
 
+test('the program connections of the arm64 image runs on such a processor', () => {
+  const root = unpack(imagesOf(IMAGES[2] ?? '')[1] ?? assert.fail())
+  assert.match(run('qemu-aarch64', '-L', root, join(root, 'connections'), '--help'), /^Usage: connections /)
+})
+
 test('the archive loads into the containerd of a node', async (t) => {
   const address = join(scratch, 'containerd.sock')
   const places = ['--root', join(scratch, 'containerd'), '--state', join(scratch, 'state'), '--address', address]
@@ -160,7 +169,7 @@ test('the archive loads into the containerd of a node', async (t) => {
   const names = ctr('images', 'list', '--quiet').split('\n')
   assert.deepEqual(
     names.filter((name) => name.startsWith(REGISTRY)),
-    IMAGES,
+    IMAGES.toSorted(),
   ) // besides, containerd lists digests
 })
 
@@ -180,7 +189,7 @@ test('the chart is the same as a package, in the index and as an artefact', () =
     listingOf('chart', artefact).layers?.map((layer) => layer.digest),
     [`sha256:${digest}`],
   )
-  const rendered = helm(['template', 'metallb', join(RELEASE, file)])
+  const rendered = helm(['template', 'metallb', join(RELEASE, file), '--set', 'speaker.connections=find'])
   for (const image of IMAGES) assert.ok(rendered.includes(`image: ${image}\n`), image)
 })
 

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
@@ -72,6 +72,15 @@ test('each name starts its program, and needs nothing but the image', () => {
   assert.match(start(controller, '/controller', '--help').stdout, /^Usage: metallb controller /)
   assert.match(start(speaker, '/speaker', '--help').stdout, /^Usage: metallb speaker /)
   assert.match(start(speaker, 'metallb', 'peers', '--help').stdout, /^Usage: metallb peers /)
+})
+
+test('the image with NET_ADMIN has at most 5 MB, and no other program than connections', () => {
+  const image = open('connections')
+  assert.ok(statSync(join(IMAGES, 'connections.tar')).size <= 5e6)
+  assert.deepEqual(image.config.Entrypoint, ['/connections'])
+  assert.match(start(image, '/connections', '--help').stdout, /^Usage: connections /)
+  const find = [join(image.folder, 'root'), '-type', 'f', '-executable', '!', '-name', '*.so*', '-printf', '%P']
+  assert.equal(execFileSync('find', find, { encoding: 'utf8' }), 'connections')
 })
 
 test('both have what scripts call vtysh', () => {

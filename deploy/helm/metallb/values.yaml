@@ -3,7 +3,7 @@
 # under `fleet`. After `helm install`, Helm prints which keys have no effect, and why.
 
 image:
-  # Where the images of both programs are, unless a `repository` starts with a host name.
+  # Where the images are, unless a `repository` starts with a host name.
   registry: localhost
   # Without it: the version of the chart.
   tag: ""
@@ -241,7 +241,22 @@ speaker:
     failback: immediate
     # No node gets more than 1.25 times the average number of addresses.
     evenSpread: false
+  # `reject`: nodes reject packets for ports that no Service has. `find`: they also keep TCP connections open when an
+  # address moves (docs/guides/connections.md). Both add a container with NET_ADMIN.
+  connections: "off"
   extraContainers: []
+
+# The container that `speaker.connections` adds to each speaker Pod.
+connections:
+  # How many packets of unknown connections a node passes on. One client gets a quarter.
+  packetsPerSecond: 100000
+  image:
+    repository: metallb-ts/connections
+    tag: ""
+    digest: ""
+    pullPolicy: ""
+  # Without them: requests of 5m CPU and 8Mi of memory.
+  resources: {}
 
 # Announces one address from several clusters (docs/guides/several-clusters.md).
 fleet:

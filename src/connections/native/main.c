@@ -22,7 +22,7 @@
 
 static const char USAGE[] =
     "Usage: connections [FLAG...]\n"
-    "Writes the rules of nftables that keep connections open, as the speaker of this node tells it. Needs NET_ADMIN.\n\n"
+    "Writes the rules of nftables that keep connections open, as the speaker tells it. Needs NET_ADMIN.\n\n"
     "  --socket=PATH           where the speaker connects (default: /run/metallb-connections/socket)\n"
     "  --packets-per-second=N  how many packets this node passes on, from 100 to 10000000 (default: 100000)\n"
     "  --lifetime=SECONDS      how long the rules work without a speaker, from 2 to 10000000 (default: 3600)\n"
@@ -154,7 +154,7 @@ static void read_records(void) {
   if (speaker.done != done) report();
 }
 
-/* After a signal we serve the speaker until it leaves, because its last word may be `remove`. A second signal ends us. */
+/* After a signal we serve the speaker until it leaves: its last word may be `remove`. A second signal ends us. */
 static void serve(int listener, int signals) {
   int stops = 0;
   for (int64_t check_ms = 0; stops == 0 || (stops == 1 && speaker.socket >= 0);) {

@@ -46,7 +46,8 @@ static void begin_message(uint16_t type, uint16_t flags) {
   end_message();
   out.message = out.length;
   append(&(struct nlmsghdr){.nlmsg_type = type, .nlmsg_flags = NLM_F_REQUEST | flags}, sizeof(struct nlmsghdr));
-  append(&(struct nfgenmsg){.nfgen_family = out.family, .res_id = htobe16(NFNL_SUBSYS_NFTABLES)}, sizeof(struct nfgenmsg));
+  struct nfgenmsg general = {.nfgen_family = out.family, .res_id = htobe16(NFNL_SUBSYS_NFTABLES)};
+  append(&general, sizeof general);
 }
 
 void nft_begin_question(uint8_t family) {
@@ -131,7 +132,8 @@ struct span nft_find(struct span attributes, int type) {
 static int receive(void (*hear)(struct span, void *), void *context) {
   for (;;) {
     struct sockaddr_nl from = {0};
-    ssize_t length = recvfrom(netlink, in, sizeof in, MSG_DONTWAIT, (struct sockaddr *)&from, &(socklen_t){sizeof from});
+    socklen_t from_length = sizeof from;
+    ssize_t length = recvfrom(netlink, in, sizeof in, MSG_DONTWAIT, (struct sockaddr *)&from, &from_length);
     if (length < 0 && errno == ENOBUFS && !hear) continue; /* too many errors: the first one is still there */
     if (length < 0) return errno == EAGAIN && !hear ? 0 : errno;
     if (from.nl_pid != 0) continue;

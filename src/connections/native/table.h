@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/* Makes the kernel's table of one family equal to a list. Functions that return int return 0 or a number of errno(3). */
+/* Makes the kernel's table of one family equal to a list. An int result is 0 or a number of errno(3). */
 #ifndef METALLB_TABLE_H
 #define METALLB_TABLE_H
 

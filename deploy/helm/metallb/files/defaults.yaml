@@ -234,7 +234,14 @@ speaker.excludeInterfaces.names:
 speaker.ignoreExcludeLB: false
 speaker.layer2.failback: immediate
 speaker.layer2.evenSpread: false
+speaker.connections: off
 speaker.extraContainers: []
+connections.packetsPerSecond: 100000
+connections.image.repository: metallb-ts/connections
+connections.image.tag: ""
+connections.image.digest: ""
+connections.image.pullPolicy: ""
+connections.resources: {}
 fleet.enabled: false
 fleet.cluster: ""
 fleet.witness: ""

@@ -255,8 +255,17 @@ fleet:
     failureThreshold:
   extraContainers:
   replicas:
+connections:
+  packetsPerSecond:
+  image:
+    repository:
+    tag:
+    digest:
+    pullPolicy:
+  resources:
 speaker:
   enabled:
+  connections:
   logLevel:
   command:
   extraArgs:

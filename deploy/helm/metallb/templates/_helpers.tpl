@@ -138,6 +138,11 @@ have any name. So a repository is ours only if it has metallb-ts in its name, or
 {{- with $image.digest }}@{{ . }}{{ end }}
 {{- end }}
 
+{{/* `reject` or `find`; empty for `off`, which YAML reads as false unless it has quotes. */}}
+{{- define "metallb.connections" -}}
+{{- if has .Values.speaker.connections (list "reject" "find") }}{{ .Values.speaker.connections }}{{ end }}
+{{- end }}
+
 {{/* The name of the Secret with the key of the speakers' member list. */}}
 {{- define "metallb.ringSecret" -}}
 {{ .Values.speaker.secretName | default (printf "%s-memberlist" (include "metallb.fullname" .)) }}

@@ -303,7 +303,7 @@ allowHostPID: false
 allowHostDirVolumePlugin: false
 allowPrivilegedContainer: false
 allowPrivilegeEscalation: false
-allowedCapabilities: [NET_RAW]
+allowedCapabilities: [NET_RAW{{ if include "metallb.connections" . }}, NET_ADMIN{{ end }}]
 requiredDropCapabilities: []
 readOnlyRootFilesystem: true
 runAsUser: {type: RunAsAny}

@@ -1,6 +1,7 @@
 {{- include "metallb.defaults" . }}
 {{- if .Values.speaker.enabled }}
 {{- $speaker := list . "speaker" }}
+{{- $connections := include "metallb.connections" . }}
 {{- with .Values.speaker }}
 {{- if and .nodeSelector (not .memberlist.enabled) }}
 {{- fail "speaker.nodeSelector needs speaker.memberlist.enabled: without it, every node counts as having a speaker" }}
@@ -65,6 +66,9 @@ spec:
             {{- if (.layer2).evenSpread }}
             - --l2-even-spread
             {{- end }}
+            {{- if $connections }}
+            - --connections={{ $connections }}
+            {{- end }}
           env:
             - name: METALLB_NODE_NAME
               valueFrom: {fieldRef: {apiVersion: v1, fieldPath: spec.nodeName}}
@@ -123,6 +127,27 @@ spec:
             - {name: metrics-certificate, mountPath: /etc/metrics, readOnly: true}
             {{- end }}
             - {name: run, mountPath: /run/metallb}
+        {{- if $connections }}
+            - {name: connections, mountPath: /run/metallb-connections, readOnly: true}
+        # Writes the rules of nftables for the speaker, which may not change the network of the node itself.
+        - name: connections
+          image: {{ include "metallb.image" (list $ "connections") }}
+          imagePullPolicy: {{ $.Values.connections.image.pullPolicy | default $.Values.image.pullPolicy }}
+          args:
+            - --packets-per-second={{ int $.Values.connections.packetsPerSecond }}
+          resources:
+            {{- $.Values.connections.resources | default (dict "requests" (dict "cpu" "5m" "memory" "8Mi")) | toYaml | nindent 12 }}
+          securityContext:
+            runAsUser: 0 # an ordinary user would not get NET_ADMIN
+            runAsNonRoot: false
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL], add: [NET_ADMIN]}
+          volumeMounts:
+            - {name: connections, mountPath: /run/metallb-connections}
+            # Hides the token of the speaker's account: Kubernetes mounts none where a container has a volume already.
+            - {name: connections, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
+        {{- end }}
         {{- with .extraContainers }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -145,6 +170,10 @@ spec:
         # because it contains passwords, and belongs to the Pod, because it would be outdated for a later Pod.
         - name: run
           emptyDir: {medium: Memory, sizeLimit: 32Mi}
+        {{- if $connections }}
+        - name: connections # holds only the socket between the two containers
+          emptyDir: {medium: Memory, sizeLimit: 1Mi}
+        {{- end }}
 {{- if .excludeInterfaces.enabled }}
 ---
 # Interfaces on which speakers never announce: those of Pods and bridges, which do not lead out of the node.
