@@ -90,13 +90,13 @@ export const CHECKS: readonly Check[] = [
   {
     group: 'nodes',
     title: 'all nodes are alive, and a speaker runs on each',
-    find({ overview: { nodes }, namespace, subject: { draft } }) {
+    find({ overview: { nodes }, subject: { draft } }) {
       const ads = [...draft.l2, ...draft.bgp].map(({ advertisement }) => advertisement)
       // A node on which nothing is to be announced needs no speaker's Pod.
       const meant = nodes.filter(
         ({ name, speaker, pod }) => speaker !== false || pod !== undefined || ads.some((ad) => ad.nodes.has(name)),
       )
-      const found = meant.flatMap((node) => nodeFlaw(node, namespace) ?? [])
+      const found = meant.flatMap((node) => nodeFlaw(node) ?? [])
       return found.length > 0 || nodes.every(({ speaker }) => speaker !== null) ? found : unread('Pods')
     },
   },
@@ -161,9 +161,9 @@ function byRule(title: string, rule: CheckRule): Check {
   return { group: 'configuration', title, find: ({ subject }) => problemFindings(rule(subject), subject) }
 }
 
-function findSessionsDown({ overview, subject, namespace }: Snapshot): readonly Finding[] {
+function findSessionsDown({ overview, subject }: Snapshot): readonly Finding[] {
   const sessions = overview.sessions ?? (subject.draft.model.peers.length === 0 ? [] : unread('BGPSessionStates'))
-  const flaws = new Map(overview.nodes.map((node) => [node.name, nodeFlaw(node, namespace)]))
+  const flaws = new Map(overview.nodes.map((node) => [node.name, nodeFlaw(node)]))
   return sessions.flatMap((row) => sessionFinding(row, flaws.get(row.node) ?? null) ?? [])
 }
 

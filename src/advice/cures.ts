@@ -22,7 +22,8 @@ const CURES: Readonly<Record<Unannounced['reason'], string>> = {
   conflictingAdvertisements: '',
   nodeNetworkUnavailable: 'repair the network plugin of the node',
   nodeLabeledExcludeBalancers: `where traffic shall come in, remove it: run kubectl label node NODE ${EXCLUDE_LABEL}-`,
-  nodeLeaving: 'if the node should stay, run kubectl metallb undrain NODE, or remove the taint that marks it',
+  nodeLeaving:
+    'if the node should stay, remove the taint that marks it, or end its drain: run kubectl metallb undrain NODE',
   healthCheckFailing: 'check what listens on that port of the node',
   noLocalEndpoints: 'run Pods of the Service on nodes that may announce it, or use externalTrafficPolicy Cluster',
   noEndpoints: 'check whether its Pods are ready, and its spec.selector',
@@ -39,10 +40,9 @@ export function withCure(why: Unannounced): Unannounced {
 }
 
 /** `reason` is the state of the speaker's Pod as kubectl shows it. Returns that state with what mends it. */
-export function podCure(reason: string, node: string, namespace: string): string {
+export function podCure(reason: string, node: string): string {
   const state = `its Pod is in ${reason}`
   if (reason.includes('Image')) return `${state}: load the image on ${node}, or let the node reach the registry`
-  if (['CrashLoopBackOff', 'Error'].includes(reason))
-    return `${state}: read its log (kubectl logs --previous -n ${namespace})`
-  return `${state}: if that lasts, read its events (kubectl describe pod -n ${namespace})`
+  const hasRun = ['CrashLoopBackOff', 'Error'].includes(reason)
+  return `${state}: ${hasRun ? 'read the log of its last run' : 'if that lasts, read the events of the Pod'}`
 }

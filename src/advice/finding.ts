@@ -62,6 +62,7 @@ const COMMANDS: Readonly<Record<string, RegExp>> = {
   nodeLabeledExcludeBalancers:
     /^kubectl label node [\w.-]+ node\.kubernetes\.io\/exclude-from-external-load-balancers-$/,
   nodeWaits: /^kubectl metallb settle \w[\w.-]*$/,
+  nodeLeaving: /^kubectl metallb undrain [\w.-]+$/,
   oldKind: /^kubectl delete crd [\w.-]+$/,
   reversePathFilter: /^sysctl -w( net\.ipv4\.conf\.[\w/@-]+\.rp_filter=2)+$/,
   speakersForbidden: /^kubectl label namespace [\w-]+ pod-security\.kubernetes\.io\/enforce=privileged$/,

@@ -14,15 +14,19 @@ export function serviceFinding({ service, state, code, message }: ServiceRow): F
   return { ...known, message: words, fix }
 }
 
+/** For running text, which is broken between any two words. The finding has the command. */
+export function withoutCommand(row: ServiceRow): ServiceRow {
+  return row.message === '' ? row : { ...row, message: serviceFinding(row).message }
+}
+
 /** Why the node cannot announce although it should; null if it can, or if somebody wants it so. */
-export function nodeFlaw(node: NodeRow, namespace: string): Finding | null {
+export function nodeFlaw(node: NodeRow): Finding | null {
   const flaw = (code: string, message: string, severity: Finding['severity'] = 'error'): Finding => {
     return { code, severity, message, fix: '', concerns: [`Node ${node.name}`] }
   }
   if (!node.ready)
     return flaw('nodeLost', 'Kubernetes does not hear from the node; check its power, its cable and its kubelet')
-  if (node.pod !== undefined)
-    return flaw('speakerMissing', `no speaker runs: ${podCure(node.pod, node.name, namespace)}`)
+  if (node.pod !== undefined) return flaw('speakerMissing', `no speaker runs: ${podCure(node.pod, node.name)}`)
   if (node.networkUnavailable)
     return flaw('nodeNetworkUnavailable', 'the node has the condition NetworkUnavailable; repair its network plugin')
   if (node.speaker !== false || node.excluded || node.leaving !== null) return null

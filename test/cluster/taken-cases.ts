@@ -161,7 +161,7 @@ test('pools in the networks of Pods and of cluster IPs get a Warning, and no adv
   const answer = asked('explain service default/inside')
   assert.equal(fieldAt(answer, 'remedy'), null)
   assert.match(JSON.stringify(answer), /is in the Pod network 10\.244\.1\.0\/24; do not announce it/)
-  assert.match(JSON.stringify(listAt(asked('status'), 'warnings')), /poolOverlapsNetwork/)
+  assert.match(JSON.stringify(listAt(asked('status'), 'findings')), /poolOverlapsNetwork/)
 })
 
 test('the next speaker tells of the network when the first one is dead', async () => {

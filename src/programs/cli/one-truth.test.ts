@@ -100,6 +100,17 @@ const MISTAKES: readonly (readonly [string, Mistake, readonly string[]])[] = [
     { conditions: { speakerUnreached: MISSED } },
     ['speakerUnreached: node-1, node-2', 'noSession: node-3; BGPPeer tor'],
   ],
+  [
+    'a Service has the address of a node',
+    {
+      objects: [
+        pool('nodes', ['10.0.0.1-10.0.0.2'], { autoAssign: false }),
+        l2('nodes', { ipAddressPools: ['nodes'] }),
+        service('i', { ip: '10.0.0.1' }),
+      ],
+    },
+    ['poolOverlapsNode: ', 'addressTaken: shop/i'],
+  ],
   ['another machine has an address', { conflicts: ['shop/web'] }, ['addressConflict: shop/web']],
   [
     'a deleted Service had a conflict',
@@ -226,6 +237,7 @@ async function agreed(mistakes: readonly Mistake[]): Promise<readonly Finding[]>
     printed.flatMap(({ text }) => text.split('\n')).filter(({ length }) => length > 80),
     [],
   )
+  for (const { text } of printed) assert.doesNotMatch(text, /: run\s+kubectl/, 'a command stands in running text')
   return status.findings
 }
 

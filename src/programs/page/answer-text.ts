@@ -20,7 +20,7 @@ export function explanation(document: ExplainDocument): readonly Child[] {
   return [
     element('p', { class: isTrouble ? 'verdict bad' : 'verdict' }, capital(answer), '.'),
     ...(facts.length > 0 ? [faint(facts.join(', '))] : []),
-    ...findingText(document.findings.filter((finding) => finding.code !== code)),
+    ...findingText(document.findings.filter((finding) => finding.code !== code || (finding.fix !== '' && !remedy))),
     ...(remedy
       ? [element('h3', {}, 'What would help'), element('pre', { tabindex: '0' }, remedy.fix), faint(remedy.message)]
       : []),

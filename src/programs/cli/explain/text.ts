@@ -14,8 +14,8 @@ export function textOf(document: ExplainDocument, section: readonly string[], la
   const { width, paint } = layout
   const duration = since === null ? '' : ` (for ${roughlySince(since, Date.parse(at))})`
   const headline = wrapped(`${kind} ${name}: ${printable(answer)}${duration}`, { width, indent: 0 })
-  // The headline has the sentence of the finding with its code already.
-  const others = document.findings.filter((finding) => finding.code !== code)
+  // The headline has the sentence of the finding with its code already, but not the command.
+  const others = document.findings.filter((finding) => finding.code !== code || (finding.fix !== '' && !remedy))
   const parts = [
     headline.map((line) => paint(isTrouble ? 'bad' : 'good', line)),
     ...(others.length === 0 ? [] : [[paint('title', 'TO BE MENDED'), ...itemLines(others.map(itemOf), layout)]]),

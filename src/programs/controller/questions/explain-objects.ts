@@ -2,7 +2,7 @@
 /** Answers about addresses, pools, BGP peers and nodes. */
 
 import type { Fact } from '../../../advice/explain-document.ts'
-import { canAnnounce, intentionsOf } from '../../../advice/row-findings.ts'
+import { canAnnounce, intentionsOf, withoutCommand } from '../../../advice/row-findings.ts'
 import { fillText, type ServiceRow, type SessionRow } from '../../../advice/status-document.ts'
 import { addressesOf } from '../../../ipam/address-lists.ts'
 import { parseIp } from '../../../lib/ip.ts'
@@ -123,13 +123,16 @@ export function explainNode({ name }: Node, { status }: Sources): Explanation {
 }
 
 function serviceFacts(rows: readonly ServiceRow[], foreign: readonly Fact[] = []): readonly Fact[] {
-  const ours = rows.slice(0, MOST_SERVICES).map(({ service, state, addresses, message }): Fact => {
-    return {
-      holds: message === '',
-      about: service,
-      text: [addresses.join(' '), state, message].filter(Boolean).join(', '),
-    }
-  })
+  const ours = rows
+    .slice(0, MOST_SERVICES)
+    .map(withoutCommand)
+    .map(({ service, state, addresses, message }): Fact => {
+      return {
+        holds: message === '',
+        about: service,
+        text: [addresses.join(' '), state, message].filter(Boolean).join(', '),
+      }
+    })
   const facts = [...ours, ...foreign].slice(0, MOST_SERVICES)
   const left = rows.length + foreign.length - MOST_SERVICES
   return left > 0 ? [...facts, { holds: null, about: '', text: `and ${left} more` }] : facts

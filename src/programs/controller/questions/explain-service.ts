@@ -2,6 +2,7 @@
 /** Why a Service has its address or none, and why each node announces it or not. */
 
 import type { ExplainStep, Fact } from '../../../advice/explain-document.ts'
+import { withoutCommand } from '../../../advice/row-findings.ts'
 import { type GlobalServiceRow, type ServiceRow, type SessionRow } from '../../../advice/status-document.ts'
 import type { ClusterNetwork } from '../../../advice/warnings/subject.ts'
 import { allocate } from '../../../ipam/allocate.ts'
@@ -63,7 +64,7 @@ export async function explainService(
   const remedy = mayChange ? await remedyFor(view, service.key, rehearsal) : null
   const inside = insideSteps(remedy?.addresses ?? row.addresses, networks)
   return {
-    answer: answerOf(row),
+    answer: answerOf(withoutCommand(row)),
     concerns: [`Service ${service.key}`, ...(inside.length > 0 ? [`IPAddressPool ${row.pool}`] : [])],
     code: row.code,
     since: row.since,
