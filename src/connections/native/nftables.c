@@ -9,7 +9,6 @@
 #include <linux/netlink.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 /* A transaction is one datagram. It stays below the default send buffer of a socket, which is 208 KiB. */
 #define FULL_BYTES (96 * 1024)
@@ -156,10 +155,8 @@ int nft_ask(void (*hear)(struct span, void *), void *context) {
   if (netlink < 0) netlink = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_NETFILTER);
   if (netlink < 0) return errno;
   int error = send(netlink, out.bytes, out.length, 0) < 0 ? errno : receive(hear, context);
-  if (error) { /* further answers may wait in the socket, and must not count for the next question */
-    close(netlink);
-    netlink = -1;
-  }
+  /* Further answers may wait in the socket, and must not count for the next question. */
+  while (error && (recv(netlink, in, sizeof in, MSG_DONTWAIT) > 0 || errno == ENOBUFS)) errno = 0;
   return error;
 }
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /*
- * test/lab/connections.nft shows these rules in the words of `nft`.
+ * `nft list table ip metallb` on a node shows these rules in the words of `nft`.
  *
  * The time to live counts the passes. The first node lowers it to 10, each copy has one less, and what arrives with 7
  * is not passed on. No rule raises it, so no packet can circle, whatever the nodes believe.
@@ -112,7 +112,7 @@ static void load_service(const struct family *family) {
   load_fields((struct field[]){family->destination, PORT}, 2);
 }
 
-/* Every packet passes these rules. One of a known connection fails the first condition of each. */
+/* Every packet passes the first two rules. One of a known connection fails the first condition of each. */
 static void sort_packets(const struct family *family, bool loose) {
   rule("prerouting");
   if_ttl(family, NFT_CMP_LT, FIRST_TTL);
@@ -123,16 +123,27 @@ static void sort_packets(const struct family *family, bool loose) {
   verdict(NFT_GOTO, "known");
 
   rule("prerouting");
-  if_conntrack(NFT_CT_STATE, loose ? NEW : NEW | INVALID);
-  if_flags(NFT_CMP_EQ, SYN);
+  if_conntrack(NFT_CT_STATE, NEW | INVALID);
   verdict(NFT_GOTO, "unknown");
+
+  rule("unknown");
+  if_flags(NFT_CMP_NEQ, SYN);
+  verdict(NF_ACCEPT, NULL);
 
   /* A loose conntrack calls FIN and RST of an unknown connection invalid. Other invalid packets are of connections
    * that it knows. They stay here: another node would give them to a Pod, whose reset could end the connection. */
-  rule("prerouting");
-  if_conntrack(NFT_CT_STATE, INVALID);
-  if_flags(NFT_CMP_NEQ, FIN | RST);
-  verdict(NFT_GOTO, "unknown");
+  if (loose) {
+    rule("unknown");
+    if_conntrack(NFT_CT_STATE, INVALID);
+    if_flags(NFT_CMP_EQ, FIN | RST);
+    verdict(NF_ACCEPT, NULL);
+  }
+
+  rule("unknown");
+  load_service(family);
+  if_in(SERVICES);
+  if_alive();
+  verdict(NFT_GOTO, "search");
 }
 
 static void count_found(const struct family *family) {
@@ -154,12 +165,6 @@ static void count_found(const struct family *family) {
 
 /* What exceeds a limit is dropped, and TCP sends it again. If kube-proxy got it, a Pod would reset the connection. */
 static void limit_search(const struct family *family, const struct settings *settings) {
-  rule("unknown");
-  load_service(family);
-  if_in(SERVICES);
-  if_alive();
-  verdict(NFT_GOTO, "search");
-
   /* One client gets a quarter, so its flood leaves room for the others. Clients share buckets, which bounds the set. */
   rule("search");
   load_fields(&(struct field){NETWORK, family->source.offset, family->client_bytes}, 1);
@@ -188,9 +193,9 @@ static void pass_on(const struct family *family) {
     verdict(NFT_GOTO, "copied");
   }
 
-  /* The copy has been through OUTPUT and POSTROUTING when `send_copy` returns. If no copy has come out for a second, a
-   * firewall drops them. Then kube-proxy gets the packet, as without us, and the client is not left waiting. */
-  rule("postrouting");
+  /* The copy has been through the hook `output` when `send_copy` returns. If no copy has come out for a second,
+   * a firewall drops them. Then kube-proxy gets the packet, as without us, and the client is not left waiting. */
+  rule("output");
   if_ttl(family, NFT_CMP_LT, FIRST_TTL);
   if_conntrack(NFT_CT_STATE, UNTRACKED);
   load_meta(NFT_META_L4PROTO);
@@ -209,6 +214,7 @@ static void pass_on(const struct family *family) {
 /* A packet that kube-proxy took has the address of a Pod by now. Any other would go back to the router. */
 static void reject_the_rest(const struct family *family) {
   rule("forward");
+  if_conntrack(NFT_CT_STATE, NEW | INVALID | UNTRACKED); /* spares all other packets the lookup */
   load_fields(&family->destination, 1);
   if_in(REJECTED);
   if_alive();
@@ -235,7 +241,7 @@ void rules_write(const struct family *family, const struct settings *settings) {
   }
   add_hook("prerouting", NF_INET_PRE_ROUTING, -140); /* after conntrack (-200), before kube-proxy (-100) */
   add_hook("forward", NF_INET_FORWARD, 10);          /* after firewalls (0), which may prefer to drop in silence */
-  add_hook("postrouting", NF_INET_POST_ROUTING, 400);
+  add_hook("output", NF_INET_LOCAL_OUT, 400);        /* after firewalls, too */
   static const char *const chains[] = {"known", "unknown", "search", "copied", "unserved"};
   for (size_t i = 0; i < sizeof chains / sizeof *chains; i++) add_chain(chains[i]);
 

@@ -169,7 +169,6 @@ static void hear_counter(struct span attributes, void *context) {
 }
 
 void table_count(const struct table *table, uint64_t sums[COUNTERS]) {
-  if (!table->sound) return;
   nft_begin_question(table->family->number);
   nft_message(NFT_MSG_GETOBJ);
   nft_ask(hear_counter, sums);
