@@ -8,7 +8,7 @@ NODE := $(CURDIR)/node_modules/node-linux-$(if $(filter aarch64 arm64,$(shell un
 export PATH := $(NODE):$(CURDIR)/node_modules/.bin:$(SYSTEM_PATH)
 INSTALLED := node_modules/.installed
 
-.PHONY: help setup demo cluster-demo fleet-demo test test-all test-matrix check bench bench-cluster soak build image image-debug release generate clean packages-demo packages-fleet packages-test packages-cluster packages-image packages-image-debug packages-release native
+.PHONY: help setup demo cluster-demo fleet-demo test test-all test-matrix test-kernels check bench bench-cluster soak build image image-debug release generate clean packages-demo packages-fleet packages-test packages-cluster packages-image packages-image-debug packages-release native
 
 help: ## Show this list
 	@sed -n 's/^\([a-z-]*\):.*## /\1|/p' Makefile | while IFS='|' read -r name text; do printf 'make %-13s %s\n' "$$name" "$$text"; done
@@ -32,13 +32,19 @@ test: packages-test native ## Run what CI runs, in at most 20 minutes (STAGES="r
 test-all: packages-test native ## Run make test, and then all that takes long: whole clusters, every guide, take-overs, failures and figures
 	@node tools/test.ts $(or $(STAGES),all)
 
-test-matrix: packages-test native ## Run the cluster tests with each version of Kubernetes in tools/kubernetes/, those of the chart with Helm 3, and take over each release of MetalLB
+test-matrix: test-kernels ## Run make test-kernels, the cluster tests with each version of Kubernetes in tools/kubernetes/, those of the chart with Helm 3, and take over each release of MetalLB
 	@for minor in $(notdir $(wildcard tools/kubernetes/*)); do \
 	  echo "Kubernetes $$minor"; METALLB_KUBERNETES=$$minor node tools/test.ts kubernetes cluster cluster-long || exit 1; done
 	@METALLB_HELM=3 node --test --test-concurrency=1 test/build/chart.test.ts test/cluster-whole/chart.long.test.ts
 	@for major in 3 4; do for old in 0.13.12 0.14.9 0.15.3 0.16.1; do \
 	  echo "Helm $$major, MetalLB $$old"; \
 	  METALLB_HELM=$$major OLD_VERSIONS="$$old $$old" node --test test/cluster-whole/take-over.long.test.ts || exit 1; done; done
+
+test-kernels: packages-test native ## Test the rules that keep connections on Linux 5.10, 6.1 and Debian's newest, in an emulator, with a VLAN and a bond
+	@sh tools/setup kernels
+	@node --test test/lab/connections.test.ts # builds its tools, which the emulator may not
+	@for suite in bullseye bookworm sid; do \
+	  tools/other-kernel $$suite node test/lab/failover-sandbox.ts test/lab/connections-cases.ts vlan bond || exit 1; done
 
 check: native ## Run the quick stages of make test: types, lint, format, generated files, rules and unit tests
 	@node tools/test.ts quick

@@ -91,7 +91,7 @@ test('what only the tests need is asked for by the tests alone', () => {
   const release = 'binutils git gcc-\\S+ libc6-dev-\\S+-cross qemu-user'
   const routers = 'frr gobgpd exabgp openbgpd arping keepalived nginx( libnginx-mod-stream)? faketime'
   const names = 'pdns-server( pdns-backend-lmdb)? unbound bind9-dnsutils haproxy bind9 ldnsutils'
-  const tools = `procps prometheus serf ${routers} chromium curl jq ndisc6 ${names} tshark clang libclang-rt-dev`
+  const tools = `procps iptables prometheus serf ${routers} chromium curl jq ndisc6 ${names} tshark clang libclang-rt-dev`
   assert.match(
     stderr,
     new RegExp(`^setup: please run: sudo apt-get install ${cluster} ${images} ${release} ${tools}\n$`),

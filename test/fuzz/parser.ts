@@ -9,17 +9,28 @@ import { after, test } from 'node:test'
 import { fromHex } from '../../src/lib/bytes.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
-const SECONDS = process.env['FUZZ_SECONDS'] ?? '20'
 
-/** Tests src/os/native/NAME.c by its target NAME.fuzz.c, from seeds: what each is, and its bytes in hexadecimal. */
-export function fuzzParser(name: string, seeds: readonly (readonly [string, string])[]): void {
+/** `sources` are what clang gets beside the target. */
+export type ParserPlan = Readonly<{ sources: readonly string[]; mostBytes: number; seconds: number }>
+
+/** Tests the target NAME.fuzz.c, from seeds: what each is, and its bytes in hexadecimal. By default of src/os/native/NAME.c. */
+export function fuzzParser(
+  name: string,
+  seeds: readonly (readonly [string, string])[],
+  plan: ParserPlan = {
+    sources: [`src/os/native/${name}.c`, 'src/os/native/neighbor-table.c'],
+    mostBytes: 256,
+    seconds: 20,
+  },
+): void {
+  const seconds = process.env['FUZZ_SECONDS'] ?? plan.seconds
   const directory = mkdtempSync(join(tmpdir(), `${name}-fuzz-`))
   after(() => rmSync(directory, { recursive: true }))
   const program = join(directory, 'fuzz')
   const corpus = join(directory, 'corpus')
 
   void test(`the fuzz target of ${name}.c builds with clang`, () => {
-    const sources = [`test/fuzz/${name}.fuzz.c`, `src/os/native/${name}.c`, 'src/os/native/neighbor-table.c']
+    const sources = [`test/fuzz/${name}.fuzz.c`, ...plan.sources]
     const flags = ['-g', '-O1', '-std=c11', '-Wall', '-Wextra', '-Werror', '-fsanitize=fuzzer,address,undefined']
     try {
       execFileSync('clang', [...flags, '-fno-sanitize-recover=all', ...sources, '-o', program], { cwd: ROOT })
@@ -39,9 +50,9 @@ export function fuzzParser(name: string, seeds: readonly (readonly [string, stri
     expectSurvival(program, directory, ['-runs=0', corpus])
   })
 
-  void test(`${name}.c: ${SECONDS} seconds of mutation find no crash, no bad read, no hang`, () => {
-    const bounds = ['-timeout=60', '-rss_limit_mb=512', '-max_len=256']
-    expectSurvival(program, directory, [`-max_total_time=${SECONDS}`, ...bounds, '-seed=826', corpus])
+  void test(`${name}.c: ${seconds} seconds of mutation find no crash, no bad read, no hang`, () => {
+    const bounds = ['-timeout=60', '-rss_limit_mb=512', `-max_len=${plan.mostBytes}`]
+    expectSurvival(program, directory, [`-max_total_time=${seconds}`, ...bounds, '-seed=826', corpus])
   })
 }
 

@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+/* Records of a stolen speaker, for src/connections/native/list.c; and the same bytes as attributes of netlink. */
+#include <assert.h>
+#include <string.h>
+
+#include "../../src/connections/native/list.h"
+#include "../../src/connections/native/nftables.h"
+
+/* As table.c does after a commit. */
+static void settle(struct list *list, size_t address_bytes) {
+  assert(list->count <= MOST_ENTRIES);
+  list_forget_written(list);
+  size_t listed = 0;
+  for (; list->touched; list_settle_first(list)) {
+    const struct list_entry *entry = list->touched;
+    listed += entry->wanted.listed;
+    assert(!is_zero(entry->key.address, address_bytes));
+    assert(is_zero(entry->key.address + address_bytes, 16 - address_bytes));
+    if (!entry->wanted.listed || is_zero(entry->key.port, 2))
+      assert(is_zero((const uint8_t *)entry->wanted.ask, sizeof entry->wanted.ask));
+  }
+  assert(list->count == listed);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t length) {
+  struct lists lists = {0};
+  for (size_t at = 0; at + RECORD_BYTES <= length; at += RECORD_BYTES) {
+    if (lists_read(&lists, bytes + at) != ORDER_COMMIT) continue;
+    settle(&lists.of[IPV4], 4);
+    settle(&lists.of[IPV6], 16);
+  }
+  for (int family = 0; family < FAMILIES; family++) list_clear(&lists.of[family]);
+
+  struct span value = nft_find(nft_find((struct span){bytes, length}, 1), 1);
+  assert(value.length == 0 || (value.bytes > bytes && value.bytes + value.length <= bytes + length));
+  return 0;
+}

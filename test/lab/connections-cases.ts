@@ -1,0 +1,167 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The rules with real packets. Run by connections.test.ts, and on other kernels, where the arguments name uplinks. */
+import assert from 'node:assert/strict'
+import { createSocket } from 'node:dgram'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { after, test } from 'node:test'
+import { run } from '../../lab/command.ts'
+import {
+  ADDRESSES,
+  broken,
+  buildScene,
+  close,
+  eventually,
+  inside,
+  ip,
+  leave,
+  listed,
+  moveTo,
+  nft,
+  openAt,
+  PATIENCE_MS,
+  PEER,
+  proxyRules,
+} from './connections-scene.ts'
+
+const writers = await buildScene(process.argv.length > 2 ? process.argv.slice(2) : undefined)
+const [first, second, third] = writers
+after(leave)
+
+const sum = async (name: 'found' | 'passed') =>
+  (await Promise.all(writers.map((writer) => writer.count()))).reduce((all, counters) => all + counters[name], 0)
+
+/** Sends 20 datagrams to a port without a Service, and returns how often the router sends one to a node. */
+async function circling(address: string): Promise<number> {
+  const counting = 'chain through { type filter hook forward priority 0; udp dport 9 counter; udp dport 10 counter; }'
+  await nft('router', `flush ruleset\ntable inet count { ${counting}; }`)
+  const socket = createSocket(address.includes(':') ? 'udp6' : 'udp4')
+  for (let sent = 0; sent < 20; sent++) socket.send('?', 9, address)
+  socket.send('the last', 10, address)
+  let before: string | undefined
+  await eventually('the packets have come to rest', async () => {
+    const [now, last] = (await listed('router', 'ruleset')).match(/(?<=packets )\d+/g) ?? []
+    const atRest = last !== '0' && now === before
+    before = now
+    return atRest
+  })
+  socket.close()
+  return Number(before)
+}
+
+/** A Pod asks for the Pod of node-4: this scene has no rule that leads a Pod back to itself. */
+const reaches = (host: string, address: string) =>
+  run(inside(host, 'nc', '-z', '-w', '30', address, '81')).then(
+    () => true,
+    () => false,
+  )
+
+test('without the rules, a move breaks every connection', async () => {
+  const sockets = await openAt(1, 5)
+  await moveTo(2)
+  assert.equal(await broken(sockets), 20)
+})
+
+test('without the rules, 20 packets make 640; the rule of the BGP guide ends that, and a blackhole route harms', async () => {
+  await moveTo(1)
+  assert.equal(await circling(ADDRESSES[0]), 640)
+  const guide = readFileSync(join(import.meta.dirname, '../../docs/guides/bgp.md'), 'utf8')
+  const [, rules = ''] = /```\w*\n(table inet unserved[^`]*)```/.exec(guide) ?? []
+  await nft('node-1', rules.replaceAll('eth0', 'uplink').replace(/\d+\.\d+\.\d+\.\d+\/\d+/, '192.0.2.0/24'))
+  assert.equal(await circling(ADDRESSES[0]), 20)
+  assert.deepEqual([await reaches('node-1', ADDRESSES[0]), await reaches('pod-1', ADDRESSES[0])], [true, true])
+  close(await openAt(1, 1))
+  await nft('node-1', 'delete table inet unserved')
+  await run(['ip', '-n', 'node-1', 'route', 'add', 'blackhole', '192.0.2.0/24'])
+  assert.equal(await reaches('node-1', ADDRESSES[0]), false)
+  await run(['ip', '-n', 'node-1', 'route', 'delete', 'blackhole', '192.0.2.0/24'])
+})
+
+test('connections that were open before the program started survive a move to each node, and count once', async () => {
+  const sockets = await openAt(1, 10)
+  await Promise.all(writers.map((writer) => writer.restart()))
+  assert.equal(await sum('found'), 0)
+  for (const node of [4, 3, 2, 1, 2]) {
+    await moveTo(node)
+    assert.equal(await broken(sockets), 0, `at node-${node}`)
+  }
+  assert.equal((await first.count()).found, 40)
+  assert.equal(await sum('found'), 40)
+  for (const socket of sockets) socket.end() // FIN is invalid where the connection is unknown
+  await eventually('the Pods have closed their ends', () => sockets.every((socket) => socket.destroyed))
+  assert.deepEqual(
+    sockets.filter((socket) => socket.errored),
+    [],
+  )
+})
+
+test('new connections stay on their node', async () => {
+  const before = (await third.count()).found
+  const sockets = await openAt(3, 5)
+  assert.deepEqual([await broken(sockets), (await third.count()).found], [0, before])
+  assert.equal((await run(inside('pod-3', 'ss', '--tcp', '--numeric'))).match(/ESTAB/g)?.length, 10)
+  close(sockets)
+})
+
+test('far clients are found at the fourth node: their packets arrive with a time to live of 10 to 40', async () => {
+  const sockets = await openAt(1, 2)
+  await moveTo(2)
+  for (const ttl of [10, 11, 37, 40, 254]) {
+    const rules = `iifname outside ip ttl set ${ttl}; iifname outside ip6 hoplimit set ${ttl}`
+    await nft(
+      'router',
+      `flush ruleset\ntable inet far { chain out { type filter hook postrouting priority 0; ${rules}; }; }`,
+    )
+    assert.equal(await broken(sockets), 0, `with ${ttl}`)
+  }
+  await nft('router', 'flush ruleset')
+  close(sockets)
+})
+
+test('a connection that no node knows gets a reset, and a packet is passed on three times', async () => {
+  const sockets = await openAt(1, 2)
+  await second.tell({ finds: [], rejects: [] })
+  await moveTo(2)
+  assert.equal(await broken(sockets), 8)
+  const before = await sum('passed')
+  await run([PEER, 'flood', ADDRESSES[0], '50', '1'])
+  await eventually('all packets are passed on', async () => (await sum('passed')) >= before + 150)
+  assert.equal(await sum('passed'), before + 150)
+})
+
+test('with the reject rule, 20 packets stay 20, and nodes and Pods reach the address', async () => {
+  await moveTo(1)
+  await first.tell({ finds: [], rejects: ADDRESSES.map(ip) })
+  for (const address of ADDRESSES) {
+    assert.equal(await circling(address), 20)
+    assert.deepEqual([await reaches('node-1', address), await reaches('pod-1', address)], [true, true])
+  }
+  await first.tell()
+})
+
+test('the rules outlive the program, and come back after `nft flush ruleset`', async () => {
+  const sockets = await openAt(1, 5)
+  await moveTo(2)
+  await second.stop()
+  assert.equal(await broken(sockets), 0)
+  await second.restart()
+  assert.ok((await second.count()).passed >= 20, 'the counters go on')
+  await nft('node-2', `flush ruleset\n${proxyRules(2)}`)
+  await second.program.said('writing them again', PATIENCE_MS)
+  await second.count()
+  assert.equal(await broken(sockets), 0)
+  close(sockets)
+})
+
+test('`nft` can load what it lists, so a saved ruleset stays usable', async () => {
+  await nft('pod-2', await listed('node-2', 'table', 'ip', 'metallb'))
+  await nft('pod-2', await listed('node-2', 'table', 'ip6', 'metallb'))
+})
+
+test('after SIGTERM the program still removes the rules when the speaker asks', async () => {
+  assert.deepEqual(await second.tables(), ['ip', 'ip6'])
+  second.program.signal('SIGTERM')
+  await second.rules.remove()
+  second.rules.close()
+  assert.deepEqual([await second.program.ended(), await second.tables()], [0, []])
+})

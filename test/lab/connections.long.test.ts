@@ -1,0 +1,8 @@
+// SPDX-License-Identifier: Apache-2.0
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { runScript } from './failover-sandbox.ts'
+
+test('the program connections, beside firewalls, floods and liars (connections-hard-cases.ts, in a sandbox)', async () => {
+  await runScript([join(import.meta.dirname, 'connections-hard-cases.ts')])
+})
