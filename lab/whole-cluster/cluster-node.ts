@@ -39,18 +39,26 @@ export class ClusterNode {
 
   /** Starts containerd and loads the images; resolves when both is done. */
   async startContainers(archives: readonly string[]): Promise<void> {
-    const { directory, snapshotter } = this.plan
     writeFileSync(this.#file('containerd.toml'), containerdConfig(this.plan))
     writeFileSync(this.#file('cni/10-pods.conflist'), networkConfig(this.plan))
     const containerd = this.#start('containerd', ['containerd', '--config', this.#file('containerd.toml')])
-    const ctr = ['ctr', '--address', join(directory, 'containerd.sock'), '--namespace', 'k8s.io']
     const answers = () =>
-      run([...ctr, 'version']).then(
+      this.ctr('version').then(
         () => true,
         () => undefined,
       )
     await until(answers, () => `containerd does not answer. ${containerd.lastWords()}`, START_MS)
-    for (const archive of archives) await run([...ctr, 'images', 'import', '--snapshotter', snapshotter, archive])
+    for (const archive of archives) await this.load(archive)
+  }
+
+  /** Loads the image in this archive. */
+  async load(archive: string): Promise<void> {
+    await this.ctr('images', 'import', '--snapshotter', this.plan.snapshotter, archive)
+  }
+
+  /** Runs the command line of containerd, for the images and containers of Kubernetes. */
+  async ctr(...args: readonly string[]): Promise<string> {
+    return await run(['ctr', '--address', this.#file('containerd.sock'), '--namespace', 'k8s.io', ...args])
   }
 
   /** Starts kubelet and kube-proxy; the API server then learns of the node. */
