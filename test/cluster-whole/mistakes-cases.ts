@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Plays the mistakes of mistakes.ts on one cluster. mistakes.long.test.ts runs this file in a sandbox. */
+/** Plays the tables of mistakes on one cluster. mistakes.long.test.ts runs this file in a sandbox. */
 import assert from 'node:assert/strict'
 import { before, describe, test } from 'node:test'
-import { type Mistake, ROUNDS, STATUS } from './mistakes.ts'
+import { type Mistake, STATUS } from './mistakes.ts'
 import { Desk } from './mistakes-desk.ts'
+import { IN_OBJECTS } from './mistakes-in-objects.ts'
+import { ON_MACHINES } from './mistakes-on-machines.ts'
 
+const ROUNDS = { ...IN_OBJECTS, ...ON_MACHINES }
 /** From the mistake to the command that names it. */
 const NAMED_MS = 15_000
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What administrators do wrong (mistakes.ts), on nodes with kubelets. */
+/** What administrators do wrong, on nodes with kubelets. */
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'

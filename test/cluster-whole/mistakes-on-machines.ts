@@ -1,0 +1,218 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Mistakes on nodes, routers and in the installation, and what the administrator is told. The last ones leave a ruin. */
+import assert from 'node:assert/strict'
+import { leader, ready } from '../../lab/whole-cluster/scene.ts'
+import {
+  ADDRESS,
+  EXCLUDE,
+  lan,
+  layer2,
+  OURS,
+  POOL,
+  peer,
+  pool,
+  type Rounds,
+  remove,
+  STATUS,
+  service,
+} from './mistakes.ts'
+import type { Desk } from './mistakes-desk.ts'
+
+async function restartSpeaker(desk: Desk, node: string): Promise<void> {
+  await desk.must(`${OURS} delete pod -l component=speaker --field-selector spec.nodeName=${node}`)
+}
+
+async function speakerRuns(desk: Desk, node: string): Promise<void> {
+  await desk.until(`${OURS} get pod -l component=speaker --field-selector spec.nodeName=${node}`, / 1\/1 Running/)
+}
+
+/** A firewall on a host, with one rule for a hook of nftables. */
+const wall = (hook: string, rule: string) =>
+  `table ip wall { chain c { type filter hook ${hook} priority 0; ${rule} drop; }; }`
+
+/** Two nodes, and a third one on which the leading controller does not run. */
+async function endsAndRelay(desk: Desk): Promise<readonly string[]> {
+  const home = await desk.must(`${OURS} get pod ${await leader(desk.scene)} -o 'jsonpath={.spec.nodeName}'`)
+  return home.includes('node-3') ? ['node-1', 'node-3', 'node-2'] : ['node-1', 'node-2', 'node-3']
+}
+
+/** What an earlier step of a mistake leaves for a later one. */
+const kept: { key: string; churn?: NodeJS.Timeout } = { key: '' }
+
+export const ON_MACHINES: Rounds = {
+  'the network': [
+    {
+      name: 'an interface that no node has, while other objects change all the time',
+      async make(desk) {
+        const { client } = desk.scene.server
+        const change = () =>
+          client.apply({
+            ...layer2('lan'),
+            metadata: { name: 'churn', namespace: 'metallb-system', labels: { at: `${Date.now()}` } },
+          })
+        kept.churn = setInterval(() => void change(), 1000)
+        await desk.apply(
+          pool('card', lan(70, 71)),
+          layer2('card', { interfaces: ['enp0s3'] }),
+          service('card', { [POOL]: 'card' }),
+        )
+      },
+      by: STATUS,
+      says: /enp0s3.*eth0/,
+      service: 'card',
+      async mend(desk) {
+        clearInterval(kept.churn)
+        await remove('card', 'l2advertisement/card l2advertisement/churn ipaddresspool/card')(desk)
+      },
+    },
+    {
+      name: 'three of six BGP sessions are down',
+      async make(desk) {
+        await Promise.all([desk.startRouter(1, 64500), desk.startRouter(2, 64999)])
+        await desk.apply(peer('good', 1), peer('other', 2))
+      },
+      by: STATUS,
+      says: /^(?=.*3 of 6 established).*myASN/,
+      lasts: /myASN/,
+      async afterwards(desk) {
+        assert.match(await desk.must('kubectl metallb peers'), /node-1 good 192\.168\.1\.1 Established/)
+        assert.match(await desk.must('kubectl metallb peers node-2'), /BGP PEERS OF node-2 .* good /)
+      },
+      mend: remove('', 'bgppeer/good bgppeer/other'),
+    },
+    {
+      name: 'the pool overlaps the range of DHCP, and the other machine is silent',
+      async make(desk) {
+        for (const last of [80, 81])
+          await desk.scene.client.run(['ip', 'address', 'add', `192.168.1.${last}/32`, 'dev', 'lo'])
+        await desk.apply(pool('dhcp', lan(80, 83)), layer2('dhcp'), service('first', { [ADDRESS]: '192.168.1.80' }))
+      },
+      by: 'kubectl describe service first',
+      says: /addressConflict .*02:00:00:00:01:00.*take it out of the pool/,
+      lasts: /02:00:00:00:01:00/,
+      service: 'first',
+      async afterwards(desk) {
+        await desk.until('kubectl metallb explain pool dhcp', /next free addresses are 192\.168\.1\.82/)
+        await desk.apply(service('next', { [POOL]: 'dhcp' }))
+        assert.deepEqual(await desk.addresses('first', 'next'), ['192.168.1.80', '192.168.1.82'])
+      },
+      mend: remove('first next', 'l2advertisement/dhcp ipaddresspool/dhcp'),
+    },
+  ],
+  'labels and policies': [
+    {
+      name: 'a firewall drops TCP 179',
+      async make(desk) {
+        const { host } = await desk.startRouter(3, 64500)
+        await host.run(['nft', '-f', '-'], wall('input', 'tcp dport 179'))
+        await desk.apply(peer('walled', 3, { password: 'secret' }))
+      },
+      by: STATUS,
+      says: /a firewall.* or .*password/,
+      mend: remove('', 'bgppeer/walled'),
+    },
+    {
+      name: 'all nodes have the label that excludes them',
+      make: (desk) => desk.must(`kubectl label nodes --all ${EXCLUDE}=`),
+      by: STATUS,
+      says: /exclude-from-external-load-balancers-/,
+      mend: (desk) => desk.must(`kubectl label nodes --all ${EXCLUDE}-`),
+    },
+    {
+      // The network of this cluster knows no NetworkPolicy, so the rule is the one that a network plugin would write.
+      name: 'a NetworkPolicy shuts out the webhooks',
+      make: ({ scene }) =>
+        Promise.all(scene.nodes.map(({ host }) => host.run(['nft', '-f', '-'], wall('forward', 'tcp dport 9443')))),
+      by: STATUS,
+      says: /webhooks.*9443/,
+      mend: ({ scene }) => Promise.all(scene.nodes.map(({ host }) => host.run(['nft', 'delete table ip wall']))),
+    },
+  ],
+  'an image': [
+    {
+      name: 'the image of the speaker is missing on one node',
+      async make(desk) {
+        const images = (await desk.node('node-3').ctr('images', 'list', '--quiet')).split('\n')
+        const [speaker = ''] = images.filter((image) => image.includes('speaker'))
+        await desk.node('node-3').ctr('images', 'remove', speaker)
+        await restartSpeaker(desk, 'node-3')
+      },
+      by: STATUS,
+      says: /(ImagePullBackOff|ErrImagePull).*load the image/,
+      async mend(desk) {
+        await desk.node('node-3').load('build/image/speaker.tar')
+        await restartSpeaker(desk, 'node-3')
+        await speakerRuns(desk, 'node-3')
+      },
+    },
+  ],
+  'a key': [
+    {
+      name: 'the key of the ring is changed node by node',
+      async make(desk) {
+        kept.key = (await desk.must(`${OURS} get secret memberlist -o 'jsonpath={.data.secretkey}'`)).trim()
+        await desk.must(`${OURS} patch secret memberlist -p '{"stringData": {"secretkey": "another key of the ring"}}'`)
+        await restartSpeaker(desk, 'node-2')
+        await speakerRuns(desk, 'node-2')
+      },
+      by: STATUS,
+      says: /answers, too: its speaker is in another ring.*restart the speakers/,
+      service: 'web',
+      async mend(desk) {
+        await desk.must(`${OURS} patch secret memberlist -p '{"data": {"secretkey": "${kept.key}"}}'`)
+        await restartSpeaker(desk, 'node-2')
+        await speakerRuns(desk, 'node-2')
+      },
+    },
+  ],
+  'no controller': [
+    {
+      name: 'no controller runs',
+      make: (desk) => desk.must(`${OURS} scale deployment controller --replicas 0`),
+      by: `${STATUS}; kubectl metallb doctor`,
+      says: /(no controller leads in namespace metallb-system\. See kubectl get pods.*){2}/,
+      async mend(desk) {
+        await desk.must(`${OURS} scale deployment controller --replicas 3`)
+        await ready(desk.scene, 'deployments', 'controller', 3)
+        await desk.until(STATUS, /3 of 3 can announce/)
+      },
+    },
+  ],
+  'a firewall between two nodes': [
+    {
+      name: 'port 7946 is closed between two nodes, and the third one relays',
+      async make(desk) {
+        const [one = '', other = ''] = await endsAndRelay(desk)
+        for (const [here, there] of [
+          [one, other],
+          [other, one],
+        ] as const) {
+          const rule = `ip saddr ${desk.node(there).host.plan.address} meta l4proto { tcp, udp } th dport 7946`
+          await desk.node(here).host.run(['nft', '-f', '-'], wall('input', rule))
+        }
+      },
+      by: STATUS,
+      says: /node-1 and node-\d reach each other only through node-\d: open port 7946/,
+    },
+  ],
+  'a node dies': [
+    {
+      name: 'the same, and then the third node dies',
+      make: async (desk) => await desk.node((await endsAndRelay(desk))[2] ?? '').powerOff(),
+      by: STATUS,
+      says: /node-1 and node-\d reach each other only by the watch.*open port 7946/,
+      async afterwards(desk) {
+        await desk.until('kubectl metallb explain svc web', /announced by node-\d(?! and)/)
+        assert.match(await desk.must('kubectl metallb logs default/web'), /a log is missing: .* announcing from node/)
+      },
+    },
+  ],
+  'the end': [
+    {
+      name: 'the namespace is deleted',
+      make: (desk) => desk.must('kubectl delete namespace metallb-system --wait=false'),
+      by: `${STATUS}; kubectl metallb doctor`,
+      says: /(namespace metallb-system is (being deleted|gone).*install.*){2}/,
+    },
+  ],
+}
