@@ -2160,6 +2160,10 @@ rules:
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
     verbs: [list]
+  # For metallb status and explain: why the Pods of a Service are not ready, and whether they answer on its ports.
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [list]
   # To warn of pools in the network of the cluster IPs.
   - apiGroups: [networking.k8s.io]
     resources: [servicecidrs]

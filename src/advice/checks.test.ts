@@ -51,6 +51,8 @@ function snapshotOf(objects: readonly KubeObject[], { services = [WEB], ...field
     },
     subject: { draft, objects, services: [], networks: [], taken, unusable: new Set() },
     clashes: [],
+    misspelt: [],
+    behind: new Map(),
     barred: () => null,
     states: [{ metadata: { name: 'speaker-n1' }, status: { conditions: [{ type: 'configReconcilerValid' }] } }],
     kubeProxy: () => 'mode: ""\nipvs:\n  strictARP: false\n',

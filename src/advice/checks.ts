@@ -9,6 +9,7 @@ import { type Finding, findingIn } from './finding.ts'
 import { strictArpFlaw } from './kube-proxy.ts'
 import { deadAmong, unreachedIn, writerOf } from './liveness.ts'
 import { CONDITION_PREFIX, NODE_CODES, type NodeCode, TORN_CODES } from './node-codes.ts'
+import { type Backends, portFindings } from './pods.ts'
 import { problemFindings } from './problem-findings.ts'
 import { nodeFlaw, serviceFinding, sessionFinding } from './row-findings.ts'
 import type { Overview, ServiceRow } from './status-document.ts'
@@ -45,6 +46,10 @@ export type Snapshot = InstallationFacts &
     states: readonly unknown[] | null
     /** About addresses of our pools that Services use without having them from us. */
     clashes: readonly Finding[]
+    /** About annotations and labels of Services that have no effect. */
+    misspelt: readonly Finding[]
+    /** The Pods of some Services, by `namespace/name`. */
+    behind: ReadonlyMap<string, Backends>
     /** What the webhooks show; null without webhooks. `secret` is '' if somebody else renews the files. */
     certificate: Readonly<{ endMs: number; secret: string }> | null
   }>
@@ -122,9 +127,15 @@ export const CHECKS: readonly Check[] = [
   ofServices('all Services have the address that they ask for', ({ state, code }) => {
     return (state === 'pending' || state === 'refused') && code !== OTHER_LOAD_BALANCER
   }),
+  { group: 'services', title: 'no annotation of a Service is misspelt', find: ({ misspelt }) => misspelt },
   ofServices('no Service has the address of a node or a gateway', ({ state }) => state === 'taken'),
   { group: 'services', title: 'Services use addresses of the pools only as permitted', find: ({ clashes }) => clashes },
   ofServices('all addresses are announced', ({ state }) => state === 'silent'),
+  {
+    group: 'services',
+    title: 'no Pod that was tried refuses the port of its Service',
+    find: ({ behind }) => [...behind].flatMap(([service, backends]) => portFindings(service, backends)),
+  },
   ofServices('no speaker hears wrong answers when it asks for an address', ({ state }) => state === 'disputed'),
   { group: 'services', title: 'no other machine claims an address', find: findConflicts },
   onNodes('services', 'no router answers for our addresses by proxy ARP', 'proxyArp'),

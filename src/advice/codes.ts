@@ -7,6 +7,7 @@ export const DOCTOR_CODES = [
   'oldKind',
   'nodeLost',
   'speakerMissing',
+  'targetPortClosed',
 ] as const
 
 /** Reason of the condition of a Service whose address another program keeps replacing. */

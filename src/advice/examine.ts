@@ -8,7 +8,12 @@ import { concerned, type Finding } from './finding.ts'
 export type CheckResult = Readonly<{ group: string; title: string; unknown: string; findings: readonly number[] }>
 
 /** The document `doctor` (`/api/v1/doctor`). The document `status` has the same findings. */
-export type Examination = Readonly<{ findings: readonly Finding[]; checks: readonly CheckResult[] }>
+export type Examination = Readonly<{
+  findings: readonly Finding[]
+  checks: readonly CheckResult[]
+  /** What keeps clients out, but may be intended. */
+  remarks?: readonly string[]
+}>
 
 /** By the code of a consequence, the code of its cause. Where the cause is found, it names the Services instead. */
 const CAUSES: ReadonlyMap<string, string> = new Map([

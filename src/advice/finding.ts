@@ -59,6 +59,8 @@ export function sentenceFor({ message, fix }: Remedy): string {
 /** By code, the commands with which our sentences end. */
 const COMMANDS: Readonly<Record<string, RegExp>> = {
   mtuDiffers: /^ip link set dev [\w.@-]+ mtu \d+$/,
+  noEndpoints: /^kubectl uncordon [\w.-]+$/,
+  noLocalEndpoints: /^kubectl uncordon [\w.-]+$/,
   nodeLabeledExcludeBalancers:
     /^kubectl label node [\w.-]+ node\.kubernetes\.io\/exclude-from-external-load-balancers-$/,
   nodeWaits: /^kubectl metallb settle \w[\w.-]*$/,

@@ -113,6 +113,8 @@ export type PoolRow = Readonly<{
   /** Null: the pool has no addresses of this family. */
   ipv4: PoolFill | null
   ipv6: PoolFill | null
+  /** The addresses that new Services get next, up to three of each family. Only the leader knows them. */
+  next?: readonly string[]
 }>
 
 export type PoolFill = Readonly<{
@@ -125,6 +127,11 @@ export type PoolFill = Readonly<{
 /** `3 of 10 IPv4 addresses in use`. */
 export function fillText({ used, total }: PoolFill, family: string): string {
   return `${used}${total === null ? '' : ` of ${total}`} ${family} addresses in use`
+}
+
+/** `the next free addresses are …`; '' if none is known. */
+export function nextText({ next = [] }: Pick<PoolRow, 'next'>): string {
+  return next.length === 0 ? '' : `the next free address${next.length === 1 ? ' is' : 'es are'} ${next.join(', ')}`
 }
 
 /** Those with trouble first. */
@@ -163,9 +170,26 @@ export type ServiceRow = Readonly<{
   message: string
   /** Since when it is in this state, if its conditions say so. */
   since: string | null
+  /** What keeps clients out, but may be intended; absent if nothing does. */
+  remarks?: readonly string[]
   /** Who announces it. Empty: nobody. */
   announcers: readonly AnnouncedBy[] | null
 }>
+
+const MOST_REMARKS = 8
+
+/** The remarks on these Services, each once, after the names of the Services. */
+export function remarksIn(rows: readonly ServiceRow[]): readonly string[] {
+  const all = rows.flatMap(({ service, remarks = [] }) => remarks.map((remark) => ({ service, remark })))
+  const lines = Array.from(
+    Map.groupBy(all, ({ remark }) => remark),
+    ([remark, [first, ...others]]) => {
+      return `${first?.service}${others.length > 0 ? ` and ${others.length} more` : ''}: ${remark}`
+    },
+  )
+  const left = lines.length - MOST_REMARKS
+  return left > 0 ? [...lines.slice(0, MOST_REMARKS), `and ${left} more remarks: status -o json has all`] : lines
+}
 
 /** Whether somebody has to do something about this Service. */
 export function isTrouble({ state }: Pick<ServiceRow, 'state'>): boolean {

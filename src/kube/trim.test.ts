@@ -54,7 +54,7 @@ const KINDS: [Resource, object, object][] = [
         clusterIP: '10.96.0.1',
         clusterIPs: ['10.96.0.1'],
         selector: { app: 'web' },
-        ports: [{ protocol: 'TCP', port: 80, nodePort: 30000 }],
+        ports: [{ protocol: 'TCP', port: 80, targetPort: 8080, nodePort: 30000 }],
       },
       status: { loadBalancer: { ingress: [{ ip: '192.0.2.1' }] }, conditions: [{ type: 'theirs', status: 'True' }] },
     },

@@ -56,10 +56,12 @@ const WITHOUT_IDENTITY: ReadonlySet<string> = new Set(['EndpointSlice', 'Namespa
 /** Fields of a Service's spec that are not read. */
 const SERVICE_UNREAD: ReadonlySet<string> = new Set(
   (
-    'allocateLoadBalancerNodePorts externalName internalTrafficPolicy loadBalancerSourceRanges ' +
+    'allocateLoadBalancerNodePorts externalName internalTrafficPolicy ' +
     'publishNotReadyAddresses sessionAffinity sessionAffinityConfig trafficDistribution'
   ).split(' '),
 )
+/** Source ranges are only shown to people. */
+const MOST_RANGES = 64
 const POD_STATUS = ['phase', 'podIP', 'podIPs', 'hostIP', 'conditions']
 /** Conditions of Nodes that are read. The others change with every heartbeat. */
 const NODE_CONDITIONS: ReadonlySet<unknown> = new Set(['Ready', 'NetworkUnavailable'])
@@ -159,10 +161,13 @@ function serviceSpec(spec: unknown, strings: Strings): unknown {
   return Object.fromEntries(
     read.map(([key, value]) => {
       if (key === 'externalIPs' && Array.isArray(value)) return [key, value.slice(0, MOST_EXTERNAL_IPS)]
+      if (key === 'loadBalancerSourceRanges' && Array.isArray(value)) return [key, value.slice(0, MOST_RANGES)]
       if (key === 'selector') return [key, sharedTexts(value, strings)]
       return [
         key,
-        key === 'ports' ? each(value, (port) => pick(port, ['protocol', 'port', 'nodePort'])) : strings.share(value),
+        key === 'ports'
+          ? each(value, (port) => pick(port, ['protocol', 'port', 'targetPort', 'nodePort']))
+          : strings.share(value),
       ]
     }),
   )

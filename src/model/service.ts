@@ -103,7 +103,10 @@ export function parseService(object: KubeObject, { fillDefaults }: { fillDefault
 const CONTROLLER_ANNOTATIONS: ReadonlySet<string> = new Set([WRITTEN, 'address-pool', 'loadBalancerIPs'])
 /** Fields of spec and status that only the controller reads. */
 const CONTROLLER_FIELDS: ReadonlySet<string> = new Set(
-  'ipFamilyPolicy ipFamilies clusterIP clusterIPs selector ports loadBalancerIP externalIPs conditions'.split(' '),
+  (
+    'ipFamilyPolicy ipFamilies clusterIP clusterIPs selector ports loadBalancerIP loadBalancerSourceRanges ' +
+    'externalIPs conditions'
+  ).split(' '),
 )
 
 /**

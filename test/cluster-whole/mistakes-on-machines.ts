@@ -212,7 +212,7 @@ export const ON_MACHINES: Rounds = {
       name: 'the namespace is deleted',
       make: (desk) => desk.must('kubectl delete namespace metallb-system --wait=false'),
       by: `${STATUS}; kubectl metallb doctor`,
-      says: /(namespace metallb-system is (being deleted|gone).*install.*){2}/,
+      says: /(namespace metallb-system is deleted.*Install .*){2}/,
     },
   ],
 }

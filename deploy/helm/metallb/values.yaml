@@ -18,6 +18,8 @@ loadBalancerClass: ""
 
 rbac:
   create: true
+  # Lets the controller list the Pods of all namespaces, so that `status` and `explain` can look behind a Service.
+  listPods: true
 
 crds:
   # The definitions of metallb.io. Helm never deletes them. Turn this off if something else installs them.

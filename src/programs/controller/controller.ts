@@ -11,6 +11,7 @@ import type { PoolCounters } from '../../ipam/ledger.ts'
 import type { TakenAddresses } from '../../ipam/taken.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { Fault } from '../../lib/fault.ts'
+import type { Family, Ip } from '../../lib/ip.ts'
 import type { Log } from '../../lib/log.ts'
 import { Loop } from '../../lib/loop.ts'
 import type { ObjectEvent, ObjectSink, ObjectSource } from '../../lib/object.ts'
@@ -69,6 +70,8 @@ export type StatusReaders = Readonly<{
 export type ControllerView = Readonly<{
   leads(): boolean
   counters(): readonly PoolCounters[]
+  /** The free addresses of a pool, in the order in which they are given; none while another controller leads. */
+  freeIn(pool: string, family: Family): Iterable<Ip>
   /** Number of errors that objects have caused so far. */
   errors(): number
   /** By Service: the nodes that announce it; null while that is not known, as on each controller that follows. */
@@ -178,6 +181,7 @@ export class Controller {
     return {
       leads: () => this.leads,
       counters: () => this.counters(),
+      freeIn: (pool, family) => this.#term?.freeIn(pool, family) ?? [],
       errors: () => this.#problemLog.errors,
       announcers: () => this.#announced?.announcers() ?? null,
       statuses: this.#statuses,

@@ -13,6 +13,7 @@ import type { PoolCounters } from '../../ipam/ledger.ts'
 import { type ServiceEvent, warning } from '../../ipam/review.ts'
 import type { TakenAddresses } from '../../ipam/taken.ts'
 import type { Clock } from '../../lib/clock.ts'
+import type { Family, Ip } from '../../lib/ip.ts'
 import type { Log } from '../../lib/log.ts'
 import type { LogFields } from '../../lib/log-fields.ts'
 import { type KubeObject, refOf, type StatusWrite, type WriteOutcome } from '../../lib/object.ts'
@@ -101,6 +102,11 @@ export class Term {
   /** Counters of the pools, by name. */
   counters(): readonly PoolCounters[] {
     return this.#allocator.ledger.counters()
+  }
+
+  freeIn(pool: string, family: Family): Iterable<Ip> {
+    const { ledger } = this.#allocator
+    return ledger.pool(pool) ? ledger.freeIn(pool, family) : []
   }
 
   /** Takes a change of a Service. */

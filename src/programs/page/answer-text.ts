@@ -3,7 +3,7 @@
 
 import type { ExplainDocument, ExplainStep, Fact } from '../../advice/explain-document.ts'
 import { type Finding, headOf } from '../../advice/finding.ts'
-import { lookText, type ServiceRow, type StatusDocument } from '../../advice/status-document.ts'
+import { lookText, remarksIn, type ServiceRow, type StatusDocument } from '../../advice/status-document.ts'
 import { type Child, element, faint } from './elements.ts'
 import { timeText } from './move-list.ts'
 import { serviceList } from './service-list.ts'
@@ -58,6 +58,7 @@ export function aboutCluster(status: StatusDocument): readonly Child[] {
     ...(findings.length === 0
       ? [element('p', { class: 'verdict' }, 'Nothing has to be mended.')]
       : findingText(findings)),
+    ...remarksIn(status.services).map((remark) => faint(`${remark}.`)),
     ...unchecked.map((why) => faint(`Not checked: ${why}.`)),
     ...(look ? stepText({ title: 'Layer 2', facts: [{ holds: null, about: '', text: lookText(look) }] }) : []),
     ...(sharing.length > 0 ? stepText({ title: 'Shared by clusters', facts: sharing }) : []),

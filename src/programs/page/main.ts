@@ -1,7 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The page: asks for the documents while somebody looks, and draws what has changed. */
 import type { ExplainDocument } from '../../advice/explain-document.ts'
-import { isTrouble, type MoveRow, type MovesDocument, type StatusDocument } from '../../advice/status-document.ts'
+import {
+  isTrouble,
+  type MoveRow,
+  type MovesDocument,
+  remarksIn,
+  type StatusDocument,
+} from '../../advice/status-document.ts'
 import { aboutCluster, aboutRange, explanation } from './answer-text.ts'
 import { type Child, element, faint, linksTo, placeOf, redraw, shape } from './elements.ts'
 import { type MapContent, type MapLink, type MapPlace, mapOf } from './map-places.ts'
@@ -69,8 +75,16 @@ function drawAnswer(now: StatusDocument, { kind, name }: Selection): void {
   redraw(placeOf('answer-text'), [kind, name, data], content)
 }
 
-function aboutAll({ findings, unchecked, heldBack, look: heard, leader, configured }: StatusDocument): unknown {
-  return { findings, unchecked, heldBack, heard, leader, configured }
+function aboutAll({
+  findings,
+  unchecked,
+  heldBack,
+  look: heard,
+  leader,
+  configured,
+  services,
+}: StatusDocument): unknown {
+  return { remarks: remarksIn(services), findings, unchecked, heldBack, heard, leader, configured }
 }
 
 function aboutFile(message: string | undefined): string {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { PoolFill, PoolRow, StatusDocument } from '../../advice/status-document.ts'
+import { nextText, type PoolFill, type PoolRow, type StatusDocument } from '../../advice/status-document.ts'
 import { type Child, element, faint } from './elements.ts'
 import { type AddressesInUse, blocksOf, type CellState, heldAddresses, type PoolCell } from './pool-cells.ts'
 import { linkTo } from './selection.ts'
@@ -46,6 +46,7 @@ function poolGrid(pool: PoolRow, held: AddressesInUse): Child {
     {},
     element('h3', {}, element('a', { href: linkTo('pool', pool.name) }, pool.name)),
     element('p', { class: 'fill' }, fills, pool.autoAssign ? '' : '; only for Services that name it'),
+    ...(nextText(pool) === '' ? [] : [faint(`${nextText(pool).replace('t', 'T')}.`)]),
     ...blocks,
   )
 }

@@ -8,6 +8,7 @@ nameOverride: ""
 fullnameOverride: ""
 loadBalancerClass: ""
 rbac.create: true
+rbac.listPods: true
 crds.enabled: true
 crds.validationFailurePolicy: Ignore
 tls.minVersion: ""

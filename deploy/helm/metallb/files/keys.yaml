@@ -13,6 +13,7 @@ fullnameOverride:
 loadBalancerClass:
 rbac:
   create:
+  listPods:
 crds:
   enabled:
   validationFailurePolicy:

@@ -24,7 +24,7 @@ export async function main({ output, 'run-dir': runDir, ...flags }: ScreenFlags)
  * Returns the document for people, with a mark for each check, and below it what is wrong and what mends it. The exit
  * status is for scripts.
  */
-export function reportOf({ findings, checks }: Examination, layout: Layout): Printout {
+export function reportOf({ findings, checks, remarks = [] }: Examination, layout: Layout): Printout {
   const shown = new Set<Finding>()
   const texts = [...Map.groupBy(checks, ({ group }) => group)].map(([group, own]) => {
     const lines = own.flatMap((check) => linesOf(check, { findings, shown }, layout))
@@ -33,7 +33,8 @@ export function reportOf({ findings, checks }: Examination, layout: Layout): Pri
   const unknown = checks.filter((check) => check.unknown !== '').length
   const status = findings.length > 0 ? EXIT.refused : unknown > 0 ? EXIT.unusable : EXIT.fine
   const more = findings.some((one) => concerned(one, 'Service').length > 0) ? `${MORE_ABOUT_SERVICES}\n` : ''
-  return { text: `${texts.join('\n')}\n${sumOf(findings.length, unknown)}\n${more}`, status }
+  const notes = remarks.flatMap((remark) => wrapped(printable(`Note: ${remark}`), { width: layout.width, indent: 0 }))
+  return { text: `${texts.join('\n')}\n${[sumOf(findings.length, unknown), ...notes].join('\n')}\n${more}`, status }
 }
 
 function sumOf(found: number, unknown: number): string {

@@ -8,6 +8,7 @@ import {
   lookText,
   type PoolFill,
   type PoolRow,
+  remarksIn,
   SERVICE_STATES,
   type StatusDocument,
 } from '../../../advice/status-document.ts'
@@ -77,7 +78,7 @@ function services({ services: rows }: StatusDocument): Part {
     const number = rows.filter((row) => row.state === state).length
     return number === 0 ? [] : `${number} ${state}`
   })
-  return { title: 'SERVICES', summary: counts.join(', ') || 'none of type LoadBalancer' }
+  return { title: 'SERVICES', summary: counts.join(', ') || 'none of type LoadBalancer', rest: remarksIn(rows) }
 }
 
 /** Who gets the traffic of Services that several clusters share. */

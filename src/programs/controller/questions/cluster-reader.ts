@@ -22,6 +22,7 @@ import type { Service } from '../../../model/service.ts'
 import { readEndpoints } from '../diagnose.ts'
 import type { RunningSpeakers, SpeakerSurvey } from '../speaker-survey.ts'
 import { type InstallationPlace, installationReader } from './installation.ts'
+import { type PodReader, podReader } from './pod-reader.ts'
 
 /** Each is null if the API server does not answer in time. */
 export type ClusterReader = Readonly<{
@@ -37,6 +38,7 @@ export type ClusterReader = Readonly<{
   installation(anew: boolean): Promise<InstallationFacts | null>
   moves(): Promise<readonly MoveRow[] | null>
   endpoints(service: Pick<Service, 'namespace' | 'name'>): Promise<readonly Endpoint[] | null>
+  pods: PodReader
   /** Null also before Kubernetes 1.33, which has none. */
   serviceCidrs(): Promise<readonly KubeObject[] | null>
   /** All of them, or only that of this Service. */
@@ -53,6 +55,7 @@ export const NO_CLUSTER: ClusterReader = {
   installation: () => Promise.resolve(null),
   moves: () => Promise.resolve(null),
   endpoints: () => Promise.resolve(null),
+  pods: () => Promise.resolve(new Map()),
   serviceCidrs: () => Promise.resolve(null),
   globalServices: () => Promise.resolve(null),
 }
@@ -86,6 +89,7 @@ export function clusterReader(place: Place): ClusterReader {
     installation: installationReader(place),
     moves: () => asked(events('nodeAssigned').then(movesIn)),
     endpoints: (service) => asked(readEndpoints(api, service)),
+    pods: podReader(api, clock),
     serviceCidrs() {
       const trimmer = new Trimmer(SERVICE_CIDRS)
       return asked(all(pathOf(SERVICE_CIDRS)).then((found) => found.flatMap((one) => trimmer.trim(one) ?? [])))

@@ -3,7 +3,7 @@
 
 import type { Fact } from '../../../advice/explain-document.ts'
 import { canAnnounce, intentionsOf, withoutCommand } from '../../../advice/row-findings.ts'
-import { fillText, type ServiceRow, type SessionRow } from '../../../advice/status-document.ts'
+import { fillText, nextText, type ServiceRow, type SessionRow } from '../../../advice/status-document.ts'
 import { addressesOf } from '../../../ipam/address-lists.ts'
 import { parseIp } from '../../../lib/ip.ts'
 import type { Node } from '../../../model/node.ts'
@@ -41,7 +41,7 @@ export function explainAddress(ip: string, { view, status }: Sources): Explanati
 
 /** How full it is, who announces it, and which Services wait for it. */
 export function explainPool(pool: Pool, { view, status }: Sources): Explanation {
-  const { ipv4, ipv6 } = status.pools.find(({ name }) => name === pool.name) ?? {}
+  const { ipv4, ipv6, next = [] } = status.pools.find(({ name }) => name === pool.name) ?? {}
   const { model } = view.configuration
   const ads = [
     ...(model?.l2ByPool.get(pool.name) ?? []).map((ad) => ({ kind: 'L2Advertisement', ...ad })),
@@ -66,7 +66,7 @@ export function explainPool(pool: Pool, { view, status }: Sources): Explanation 
   if (pool.blocks.length === 0 && pool.partners) return replaced(pool.partners, 'addresses')
   return {
     ...QUIET,
-    answer: `${fills.join(', ')}${pool.autoAssign ? '' : '; only Services that name it get addresses of it'}`,
+    answer: `${fills.join(', ')}${pool.autoAssign ? '' : '; only Services that name it get addresses of it'}${next.length > 0 ? `; ${nextText({ next })}` : ''}`,
     concerns: [`IPAddressPool ${pool.name}`, ...waiting.map(({ service }) => `Service ${service}`)],
     steps: [
       { title: 'Announced', facts: announced.length === 0 ? [nobody] : announced },

@@ -2,6 +2,7 @@
 /** Why a Service has its address or none, and why each node announces it or not. */
 
 import type { ExplainStep, Fact } from '../../../advice/explain-document.ts'
+import { podFacts } from '../../../advice/pods.ts'
 import { withoutCommand } from '../../../advice/row-findings.ts'
 import { type GlobalServiceRow, type ServiceRow, type SessionRow } from '../../../advice/status-document.ts'
 import type { ClusterNetwork } from '../../../advice/warnings/subject.ts'
@@ -27,6 +28,7 @@ import { isIntended } from '../../../plan/unannounced.ts'
 import type { World } from '../../../plan/world.ts'
 import type { ServiceEntry } from '../services.ts'
 import type { RunningSpeakers } from '../speaker-survey.ts'
+import { hasPods } from './behind.ts'
 import type { Explanation, Sources } from './explain.ts'
 import { occupiedIn } from './occupied.ts'
 import { Rehearsal, worldOf } from './rehearsal.ts'
@@ -44,7 +46,8 @@ export async function explainService(
   { view, cluster, history, status }: Sources,
 ): Promise<Explanation> {
   const { service } = entry
-  const [known, speakers, shared, { networks }] = await Promise.all([
+  const [behind, known, speakers, shared, { networks }] = await Promise.all([
+    cluster.pods(hasPods(entry) ? [entry.object] : []),
     cluster.endpoints(service),
     cluster.speakers(),
     isMember(service) ? cluster.globalServices(service) : null,
@@ -62,9 +65,11 @@ export async function explainService(
     model !== null && (isServed || row.state === 'pending') && !['elsewhere', 'taken'].includes(row.state)
   const ledger = model && (await rehearsal.ledgerOf(model))
   const remedy = mayChange ? await remedyFor(view, service.key, rehearsal) : null
+  const backends = behind.get(service.key)
+  const hasOtherEndpoints = isServed && backends?.pods.length === 0
   const inside = insideSteps(remedy?.addresses ?? row.addresses, networks)
   return {
-    answer: answerOf(withoutCommand(row)),
+    answer: [answerOf(withoutCommand(row)), ...(row.remarks ?? [])].join('; '),
     concerns: [`Service ${service.key}`, ...(inside.length > 0 ? [`IPAddressPool ${row.pool}`] : [])],
     code: row.code,
     since: row.since,
@@ -82,6 +87,9 @@ export async function explainService(
             sessions: status.sessions ?? [],
           })
         : []),
+      ...(hasOtherEndpoints || !backends
+        ? []
+        : [{ title: 'Pods', facts: podFacts(backends, model?.nodes.values() ?? []) }]),
     ],
     history: decisionsAbout(service.key, history),
     remedy: inside.length === 0 ? remedy : null,

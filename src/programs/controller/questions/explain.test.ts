@@ -52,7 +52,12 @@ const ANSWERS: [string, string, boolean, RegExp][] = [
   ['address', '192.0.2.9', true, /^it is in no pool, and no Service has it$/],
   ['address', '192.0.2', false, /^"192\.0\.2" is no IP address$/],
   ['pool', 'lan', true, /^1 of 1 IPv4 addresses in use$/],
-  ['pool', 'vip', true, /^0 of 1 IPv4 addresses in use; only Services that name it get addresses of it$/],
+  [
+    'pool',
+    'vip',
+    true,
+    /^0 of 1 IPv4 addresses in use; only Services that name it get addresses of it; the next free address is \S+$/,
+  ],
   ['pool', 'vpi', false, /did you mean vip\?$/],
   ['peer', 'tor', false, /^there is no BGPPeer in use with the name "tor", nor any other$/],
   ['node', 'node-1', true, /^it can announce$/],

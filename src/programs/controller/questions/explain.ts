@@ -28,7 +28,9 @@ export type Explanation = Pick<ExplainDocument, 'answer' | 'code' | 'since' | 's
 /** Never throws for a wrong name: the document then says what was probably meant. */
 export async function explain(origins: Origins, { kind, name, nowMs }: Asked): Promise<ExplainDocument> {
   const known = EXPLAINED_KINDS.find((one) => one === kind) ?? 'service'
-  const status = await statusOf({ ...origins, leader: () => null, nowMs })
+  const asked = known === 'service' ? serviceNamed(origins, name) : ''
+  const focus = typeof asked === 'string' ? '' : asked.service.key
+  const status = await statusOf({ ...origins, leader: () => null, nowMs, focus })
   const about = await explanationOf({ ...origins, status }, known, name)
   const common = { at: status.at, version: status.version, kind: known, name }
   if (typeof about === 'string') return { ...common, found: false, ...NOTHING, answer: about }
@@ -71,7 +73,7 @@ async function explanationOf(sources: Sources, kind: ExplainedKind, name: string
 }
 
 /** Finds a Service without its namespace, too, if only one has the name. */
-function serviceNamed({ view: { services } }: Sources, name: string): ServiceEntry | ForeignEntry | string {
+function serviceNamed({ view: { services } }: Origins, name: string): ServiceEntry | ForeignEntry | string {
   const keys = [...services.values(), ...services.foreign.values()].flatMap(({ service }) =>
     service.type === 'LoadBalancer' ? service.key : [],
   )

@@ -16,6 +16,7 @@ import {
   type Overview,
   type PoolFill,
   type PoolRow,
+  remarksIn,
   SERVICE_STATES,
   type ServiceRow,
   type StatusDocument,
@@ -41,6 +42,7 @@ import type { ControllerView } from '../controller.ts'
 import { ANNOUNCED, CONDITION } from '../holding.ts'
 import type { ServiceEntry } from '../services.ts'
 import type { RunningSpeakers } from '../speaker-survey.ts'
+import { misspeltIn, withBackends, worthALook } from './behind.ts'
 import { clashesIn } from './clashes.ts'
 import type { ClusterReader } from './cluster-reader.ts'
 import { occupiedIn, takenFlaw } from './occupied.ts'
@@ -54,6 +56,8 @@ export type StatusSources = Readonly<{
   /** Absent or null without webhooks. */
   certificate?(): Snapshot['certificate']
   nowMs: number
+  /** The Service whose Pods are looked at in any case. */
+  focus?: string
 }>
 
 /** Everything that `metallb status` and the page show, and what `metallb explain` picks from. */
@@ -65,8 +69,8 @@ export async function statusOf(sources: StatusSources): Promise<StatusDocument> 
 
 /** The same findings, with the checks that made them. */
 export async function doctorOf(sources: StatusSources): Promise<Examination & Readonly<{ version: string }>> {
-  const { findings, checks } = await examined(sources, true)
-  return { version: VERSION, findings, checks }
+  const { overview, findings, checks } = await examined(sources, true)
+  return { version: VERSION, findings, checks, remarks: remarksIn(overview.services) }
 }
 
 const NO_INSTALLATION = { barred: () => null, kubeProxy: () => '', oldKinds: () => [], uncalled: () => null }
@@ -74,17 +78,29 @@ const NO_INSTALLATION = { barred: () => null, kubeProxy: () => '', oldKinds: () 
 async function examined(sources: StatusSources, anew: boolean) {
   const { view, cluster, nowMs } = sources
   const reading = cluster.states()
-  const [overview, states, installation, occupied, clashes] = await Promise.all([
+  const [booked, behind, states, installation, occupied, clashes] = await Promise.all([
     overviewOf(sources, reading),
+    cluster.pods(worthALook(view, sources.focus)),
     reading,
     cluster.installation(anew),
     occupiedIn(view, cluster),
     clashesIn(view),
   ])
+  const overview = { ...booked, services: booked.services.map((row) => withBackends(row, behind, view)) }
   const { objects, problems, namespace } = view.configuration
   const unusable = new Set(problems.filter(({ severity }) => severity === 'error').map(({ object }) => object.kind))
   const subject = { draft: draftModel(objects, { namespace }), objects, services: [], ...occupied, unusable }
-  const known = { nowMs, namespace, overview, subject, states, clashes, certificate: sources.certificate?.() ?? null }
+  const known = {
+    nowMs,
+    namespace,
+    overview,
+    subject,
+    states,
+    clashes,
+    behind,
+    misspelt: misspeltIn(view),
+    certificate: sources.certificate?.() ?? null,
+  }
   return { overview, hasCluster: installation !== null, ...examine({ ...(installation ?? NO_INSTALLATION), ...known }) }
 }
 
@@ -196,6 +212,9 @@ function poolRow({ name, blocks, autoAssign, avoidBuggyIps }: Pool, view: Contro
     avoidBuggyIps,
     ipv4: fillOf(of('assignedIPv4'), of('availableIPv4')),
     ipv6: fillOf(of('assignedIPv6'), of('availableIPv6')),
+    next: (['ipv4', 'ipv6'] as const).flatMap((family) => [
+      ...Iterator.from(view.freeIn(name, family)).take(3).map(formatIp),
+    ]),
   }
 }
 

@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+/** What `status` finds in the Services themselves, and behind them. */
+import type { Finding } from '../../../advice/finding.ts'
+import { type Backends, remarksOn, withPods } from '../../../advice/pods.ts'
+import type { ServiceRow } from '../../../advice/status-document.ts'
+import type { KubeObject } from '../../../lib/object.ts'
+import { unknownAnnotations } from '../../../model/annotations.ts'
+import type { ControllerView } from '../controller.ts'
+import type { ServiceEntry } from '../services.ts'
+
+/** Whether clients can reach Pods by this Service. */
+export function hasPods({ service, held }: ServiceEntry): boolean {
+  return held.ips.length > 0 && Object.keys(service.podSelector).length > 0
+}
+
+/** The Services whose Pods can be looked at: `focus`, then those that nobody announces, then those that changed last. */
+export function worthALook({ services }: ControllerView, focus: string | undefined): readonly KubeObject[] {
+  const rank = ({ service, held }: ServiceEntry) =>
+    service.key === focus ? 2 : Number(held.announced?.status === 'False')
+  const version = ({ object }: ServiceEntry) => Number(object.metadata.resourceVersion) || 0
+  return [...services.values()]
+    .filter(hasPods)
+    .toSorted((a, b) => rank(b) - rank(a) || version(b) - version(a))
+    .map(({ object }) => object)
+}
+
+/** The row with what is known about its Pods and its source ranges. */
+export function withBackends(row: ServiceRow, all: ReadonlyMap<string, Backends>, view: ControllerView): ServiceRow {
+  const behind = all.get(row.service)
+  const remarks = remarksOn(view.services.get(row.service)?.object.spec, behind)
+  const told = withPods(row, behind, view.configuration.model?.nodes.values() ?? [])
+  return remarks.length === 0 ? told : { ...told, remarks }
+}
+
+/** Annotations and labels of our Services that look like ours and have no effect. */
+export function misspeltIn({ services }: ControllerView): readonly Finding[] {
+  return [...services.values()].flatMap(({ service }) => {
+    return (service.type === 'LoadBalancer' ? unknownAnnotations(service, 3) : []).map(({ message }): Finding => {
+      return { code: 'unknownAnnotation', severity: 'warning', message, fix: '', concerns: [`Service ${service.key}`] }
+    })
+  })
+}
