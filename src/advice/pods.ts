@@ -95,8 +95,11 @@ export function withPods(row: ServiceRow, behind: Backends | undefined, nodes: I
   return why === '' ? row : { ...row, message: `${row.message.split('; ')[0]}; ${why}` }
 }
 
+function fact(holds: boolean | null, text: string): Fact {
+  return { holds, about: '', text }
+}
+
 function portFact({ target, answer, instead }: PortSight): Fact {
-  const fact = (holds: boolean | null, text: string) => ({ holds, about: '', text })
   if (answer === 'open') return fact(true, `a Pod answers on port ${target}`)
   if (answer === 'silent') return fact(null, `port ${target} is not checked: the controller does not reach the Pods`)
   if (answer === 'undeclared')
@@ -136,5 +139,5 @@ export function podFacts(behind: Backends, nodes: Iterable<Node>): readonly Fact
   const ready = pods.filter(({ isReady }) => isReady).length
   const why = whyUnready(behind, nodes)
   const count = `${ready} of ${isAll ? '' : 'the first '}${pods.length} ${ready === 1 ? 'is' : 'are'} ready`
-  return [{ holds: why === '' ? ready > 0 || null : false, about: '', text: why || count }, ...ports.map(portFact)]
+  return [fact(why === '' ? ready > 0 || null : false, why || count), ...ports.map(portFact)]
 }

@@ -133,7 +133,7 @@ export const ON_MACHINES: Rounds = {
       name: 'the image of the speaker is missing on one node',
       async make(desk) {
         const images = (await desk.node('node-3').ctr('images', 'list', '--quiet')).split('\n')
-        const [speaker = ''] = images.filter((image) => image.includes('speaker'))
+        const speaker = images.find((image) => image.includes('speaker')) ?? ''
         await desk.node('node-3').ctr('images', 'remove', speaker)
         await restartSpeaker(desk, 'node-3')
       },

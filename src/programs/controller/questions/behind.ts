@@ -17,11 +17,14 @@ export function hasPods({ service, held }: ServiceEntry): boolean {
 export function worthALook({ services }: ControllerView, focus: string | undefined): readonly KubeObject[] {
   const rank = ({ service, held }: ServiceEntry) =>
     service.key === focus ? 2 : Number(held.announced?.status === 'False')
-  const version = ({ object }: ServiceEntry) => Number(object.metadata.resourceVersion) || 0
   return [...services.values()]
     .filter(hasPods)
     .toSorted((a, b) => rank(b) - rank(a) || version(b) - version(a))
     .map(({ object }) => object)
+}
+
+function version({ object }: ServiceEntry): number {
+  return Number(object.metadata.resourceVersion) || 0
 }
 
 /** The row with what is known about its Pods and its source ranges. */

@@ -212,9 +212,9 @@ function poolRow({ name, blocks, autoAssign, avoidBuggyIps }: Pool, view: Contro
     avoidBuggyIps,
     ipv4: fillOf(of('assignedIPv4'), of('availableIPv4')),
     ipv6: fillOf(of('assignedIPv6'), of('availableIPv6')),
-    next: (['ipv4', 'ipv6'] as const).flatMap((family) => [
-      ...Iterator.from(view.freeIn(name, family)).take(3).map(formatIp),
-    ]),
+    next: (['ipv4', 'ipv6'] as const).flatMap((family) =>
+      Array.from(Iterator.from(view.freeIn(name, family)).take(3), formatIp),
+    ),
   }
 }
 
