@@ -34,6 +34,12 @@ export function nodeFlaw(node: NodeRow): Finding | null {
   return flaw('speakerMissing', `no speaker runs, and the node has no Pod for one; ${cure}`, 'warning')
 }
 
+/** Words of a speaker about a session, and what mends that. */
+const SESSION_CURES = [
+  ['a firewall', '; open the port, and compare the passwords'],
+  ['bad peer AS; this node is', ': correct spec.myASN, or the AS that the router expects'],
+] as const
+
 /** Null if the session is established. `ofNode` is the flaw of its node, which is the cause if nobody knows the state. */
 export function sessionFinding(row: SessionRow, ofNode: Finding | null): Finding | null {
   const { node, peer, router, vrf, state, message } = row
@@ -42,7 +48,7 @@ export function sessionFinding(row: SessionRow, ofNode: Finding | null): Finding
   if (state === UNKNOWN_STATE && ofNode) return { ...ofNode, concerns }
   // Without the state, which alternates between attempts to connect.
   const down = `the session with ${router}${vrf === '' ? '' : ` in VRF ${vrf}`} is ${state === UNKNOWN_STATE ? 'in an unknown state' : 'down'}`
-  const cure = message.includes('a firewall') ? '; open the port, and compare the passwords' : ''
+  const [, cure = ''] = SESSION_CURES.find(([cause]) => message.includes(cause)) ?? []
   const why = message === '' ? 'check the BGPPeer, and the configuration of the router' : message + cure
   return { code: 'noSession', severity: 'error', message: `${down}: ${why}`, fix: '', concerns }
 }

@@ -575,14 +575,14 @@ const REFUSED: [
     { pools: [four] },
     ip('192.0.2.9'),
     'addressInNoPool',
-    '["192.0.2.9"] is not allowed in config: no pool holds 192.0.2.9',
+    '["192.0.2.9"] is not allowed in config: no pool holds 192.0.2.9; ask for an address of a pool',
   ],
   [
     'one address of two in no pool',
     { pools: [both] },
     { ...dual, ...ip('192.0.2.1', '2001:db8:9::1') },
     'addressInNoPool',
-    '["192.0.2.1" "2001:db8:9::1"] is not allowed in config: no pool holds 2001:db8:9::1',
+    '["192.0.2.1" "2001:db8:9::1"] is not allowed in config: no pool holds 2001:db8:9::1; ask for an address of a pool',
   ],
   [
     'addresses of two pools',
@@ -669,7 +669,7 @@ const REFUSED: [
     { pools: [four], others: [service('a', shared('k')), service('b', { ...shared('k'), ...ports('TCP/81') })] },
     asks({ loadBalancerIPs: '198.51.100.0', 'allow-shared-ip': 'm' }),
     'sharingKeyMismatch',
-    `can't change sharing key for "default/web", address also in use by default/a,default/b: 198.51.100.0 is shared under the key "k", not "m"`,
+    `can't change sharing key for "default/web", address also in use by default/a,default/b: 198.51.100.0 is shared under the key "k", not "m"; make the keys equal`,
     'four',
   ],
   [

@@ -170,7 +170,7 @@ export function autoAssignOff(pools: readonly string[]): Refusal {
 
 /** No pool has the addresses in `homeless`. */
 export function addressInNoPool(ips: readonly Ip[], homeless: readonly Ip[]): Refusal {
-  const message = `${quoted(ips)} is not allowed in config: no pool holds ${homeless.map(formatIp).join(' or ')}`
+  const message = `${quoted(ips)} is not allowed in config: no pool holds ${homeless.map(formatIp).join(' or ')}; ask for an address of a pool`
   return { code: 'addressInNoPool', message }
 }
 
@@ -211,7 +211,7 @@ export function addressTaken(
   }
   const found = `can't change sharing key for "${service}", address also in use by ${users.join(',')}`
   if (terms.sharingKey !== theirs.sharingKey) {
-    const message = `${found}: ${address} is shared under the key ${quote(theirs.sharingKey)}, not ${quote(terms.sharingKey)}`
+    const message = `${found}: ${address} is shared under the key ${quote(theirs.sharingKey)}, not ${quote(terms.sharingKey)}; make the keys equal`
     return { code: 'sharingKeyMismatch', message }
   }
   const message = `${found}: sharers of ${address} must all have externalTrafficPolicy Cluster, or all Local with one selector`

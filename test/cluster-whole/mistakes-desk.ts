@@ -9,7 +9,7 @@ import { addHosts } from '../../lab/network.ts'
 import { Bird } from '../../lab/routers/bird.ts'
 import { sandboxDirectory, settleIn } from '../../lab/sandbox.ts'
 import type { ClusterNode } from '../../lab/whole-cluster/cluster-node.ts'
-import { applyFile, install, PATIENCE_MS, ready, type Scene } from '../../lab/whole-cluster/scene.ts'
+import { applyFile, install, ready, type Scene } from '../../lab/whole-cluster/scene.ts'
 import { Visitor } from '../../lab/whole-cluster/visitor.ts'
 import { buildWholeCluster } from '../../lab/whole-cluster/whole-cluster.ts'
 import { helmProgram } from '../../tools/chart.ts'
@@ -18,6 +18,7 @@ import { routerHost } from './router-hosts.ts'
 const ROOT = join(import.meta.dirname, '../..')
 /** Between two looks of somebody who waits. */
 const PAUSE_MS = 500
+const PATIENCE_MS = 40_000
 
 /** `text` has stdout and stderr in one line. `typedMs` is on the monotonic clock. */
 export type Typed = Readonly<{ text: string; status: number | null; typedMs: number }>

@@ -44,7 +44,10 @@ export const IN_OBJECTS: Rounds = {
   'objects that kubectl apply judges': [
     {
       name: 'a pool inside the Pod network',
-      make: (desk) => desk.apply(pool('pods', '10.244.1.0/28')),
+      async make(desk) {
+        await desk.must(`kubectl patch node node-1 -p '{"spec": {"podCIDR": "10.244.1.0/24"}}'`) // as kubeadm has it
+        return await desk.apply(pool('pods', '10.244.1.0/28'))
+      },
       says: /Warning: .*Pod network 10\.244\.1\.0\/24/,
       lasts: /Pod network 10\.244\.1\.0\/24/,
       mend: remove('', 'ipaddresspool/pods'),
@@ -64,7 +67,7 @@ export const IN_OBJECTS: Rounds = {
     {
       name: 'a range that ends with a number',
       make: (desk) => desk.apply(pool('short', '192.168.1.20-29')),
-      says: /192\.168\.1\.20-192\.168\.1\.29/,
+      says: /denied .*"29" .* is no IP address; write a range as/,
     },
     {
       name: 'a pool without its namespace',
@@ -80,7 +83,8 @@ export const IN_OBJECTS: Rounds = {
     },
     {
       name: 'a misspelt value of the chart',
-      make: async (desk) => (await desk.type('helm template m deploy/helm/metallb --set speaker.loglevel=debug')).text,
+      make: (desk) =>
+        desk.must('helm install m deploy/helm/metallb --dry-run=client --set speaker.loglevel=debug | sed 1,/^NOTES/d'),
       says: /speaker\.loglevel.*speaker\.logLevel/,
     },
     {
@@ -139,7 +143,7 @@ export const IN_OBJECTS: Rounds = {
       name: 'an address outside the pools',
       make: (desk) => desk.apply(service('outside', { [ADDRESS]: '192.168.2.240' })),
       by: 'kubectl describe service outside',
-      says: /no pool holds 192\.168\.2\.240.*; .*pool/,
+      says: /no pool holds 192\.168\.2\.240; ask for an address of a pool/,
       lasts: /no pool holds 192\.168\.2\.240/,
       service: 'outside',
       mend: remove('outside'),
@@ -161,8 +165,8 @@ export const IN_OBJECTS: Rounds = {
         await desk.apply(service('udp', { [ADDRESS]: '192.168.1.245', [KEY]: 'DNS' }, { ports }))
       },
       by: 'kubectl describe service udp',
-      says: /192\.168\.1\.245 .*default\/tcp.*key/,
-      lasts: /192\.168\.1\.245 .*default\/tcp/,
+      says: /default\/tcp: 192\.168\.1\.245 is shared under the key "dns", not "DNS"; make the keys equal/,
+      lasts: /under the key "dns"/,
       service: 'udp',
       mend: remove('udp tcp'),
     },
@@ -222,7 +226,7 @@ export const IN_OBJECTS: Rounds = {
       name: 'the only advertisement in use is deleted',
       make: (desk) => serve(desk, 'mute', lan(60, 61)).then(() => desk.must(`${OURS} delete l2advertisement mute`)),
       says: /Warning: 1 Service loses its last advertisement with L2Advertisement mute: default\/mute-1; create/,
-      lasts: /create an L2Advertisement/,
+      lasts: /nothing advertises pool mute.*add an L2Advertisement/,
       service: 'mute-1',
       mend: remove('mute-1', 'ipaddresspool/mute'),
     },

@@ -88,7 +88,7 @@ export const ON_MACHINES: Rounds = {
         await desk.apply(pool('dhcp', lan(80, 83)), layer2('dhcp'), service('first', { [ADDRESS]: '192.168.1.80' }))
       },
       by: 'kubectl describe service first',
-      says: /addressConflict .*02:00:00:00:01:00.*take it out of the pool/,
+      says: /addressConflict .*02:00:00:00:01:00.*take the address out of the pool/,
       lasts: /02:00:00:00:01:00/,
       service: 'first',
       async afterwards(desk) {
@@ -100,17 +100,6 @@ export const ON_MACHINES: Rounds = {
     },
   ],
   'labels and policies': [
-    {
-      name: 'a firewall drops TCP 179',
-      async make(desk) {
-        const { host } = await desk.startRouter(3, 64500)
-        await host.run(['nft', '-f', '-'], wall('input', 'tcp dport 179'))
-        await desk.apply(peer('walled', 3, { password: 'secret' }))
-      },
-      by: STATUS,
-      says: /a firewall.* or .*password/,
-      mend: remove('', 'bgppeer/walled'),
-    },
     {
       name: 'all nodes have the label that excludes them',
       make: (desk) => desk.must(`kubectl label nodes --all ${EXCLUDE}=`),
@@ -128,7 +117,18 @@ export const ON_MACHINES: Rounds = {
       mend: ({ scene }) => Promise.all(scene.nodes.map(({ host }) => host.run(['nft', 'delete table ip wall']))),
     },
   ],
-  'an image': [
+  'a router and an image': [
+    {
+      name: 'a firewall drops TCP 179',
+      async make(desk) {
+        const { host } = await desk.startRouter(3, 64500)
+        await host.run(['nft', '-f', '-'], wall('input', 'tcp dport 179'))
+        await desk.apply(peer('walled', 3, { password: 'secret' }))
+      },
+      by: STATUS,
+      says: /a firewall, or another password; open the port/,
+      mend: remove('', 'bgppeer/walled'),
+    },
     {
       name: 'the image of the speaker is missing on one node',
       async make(desk) {
@@ -156,8 +156,10 @@ export const ON_MACHINES: Rounds = {
         await speakerRuns(desk, 'node-2')
       },
       by: STATUS,
-      says: /answers, too: its speaker is in another ring.*restart the speakers/,
-      service: 'web',
+      says: /another ring, with another key. restart the speakers that have the former key/,
+      // The new speaker leaves the addresses to the others for ten seconds.
+      afterwards: (desk) =>
+        desk.until('kubectl metallb explain svc web', /answers, too: its speaker is in another ring/),
       async mend(desk) {
         await desk.must(`${OURS} patch secret memberlist -p '{"data": {"secretkey": "${kept.key}"}}'`)
         await restartSpeaker(desk, 'node-2')

@@ -109,6 +109,10 @@ test('a new Service appears by itself, also as a square of its pool', async () =
     .waitFor()
   await server.client.create(service('young'))
   await page.locator('.cell[title$="default/young"]').waitFor()
+  await page
+    .getByText(/^The next free addresses are /)
+    .first()
+    .waitFor()
   await page.getByRole('searchbox').fill('young')
   assert.equal(await page.locator('#service-list li').count(), 1)
   await page.close()

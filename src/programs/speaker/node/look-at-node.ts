@@ -44,5 +44,12 @@ function ringOf(node: string, { ring, config }: NonNullable<Reported['membership
     return { name, address, mtu, isWatched: watch === null ? null : watch === 'Up', isDeafToUdp }
   })
   const { address, port } = config.bind
-  return { address, port, watchPort: config.watch?.port ?? 0, companions, unreached: ring.absent() }
+  return {
+    address,
+    port,
+    watchPort: config.watch?.port ?? 0,
+    companions,
+    unreached: ring.absent(),
+    hearsOtherKey: ring.hearsOtherKey,
+  }
 }

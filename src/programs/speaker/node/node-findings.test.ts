@@ -80,6 +80,12 @@ const CASES: readonly Case[] = [
         /^no speaker answers on n2 and 192\.168\.1\.99; check .* Pod runs there, then open port 7946 \(TCP and UDP\)/,
     },
   ],
+  [
+    'the same, while messages with another key arrive',
+    { ring: { ...ring({}, ['192.168.1.12']).ring, hearsOtherKey: true } },
+    [],
+    { speakerUnreached: /^no speaker answers on n2; .*another key: restart the speakers/ },
+  ],
   ['the same on a node that Kubernetes has lost', ring({}, ['192.168.1.13']), [at('n3', '192.168.1.13', LOST)], {}],
   ['one that answers by TCP only', ring({ isDeafToUdp: true }), [], { speakerUnreached: /n2 answer.* 7946\/UDP/ }],
   ['one that is not heard by the watch', ring({ isWatched: false }), [], { speakerUnwatched: /from n2, .*7947\/UDP/ }],

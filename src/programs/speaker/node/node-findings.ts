@@ -42,6 +42,8 @@ export type NodeScene = Readonly<{
     companions: readonly Companion[]
     /** Addresses where a speaker should be, and none of the ring is. */
     unreached: readonly string[]
+    /** Whether messages arrive meanwhile that the key does not open. */
+    hearsOtherKey?: boolean
   }> | null
   kernel: KernelReadings
   /** Names of the BGPPeers of this node without an established session. */
@@ -91,8 +93,10 @@ function speakerUnreached({ ring, model }: NodeScene): NodeFlaw | null {
   const deaf = ring.companions.filter(({ isDeafToUdp }) => isDeafToUdp).map(({ name }) => name)
   if (missing.length > 0) {
     const whose = missing.map((address) => nodeAt(address)?.name ?? address)
-    const message = `no speaker answers on ${list(whose)}; check that a speaker's Pod runs there, then open port ${ring.port} (TCP and UDP) between the nodes`
-    return { message }
+    const cure = ring.hearsOtherKey
+      ? 'messages arrive from another ring, with another key: restart the speakers that have the former key'
+      : `check that a speaker's Pod runs there, then open port ${ring.port} (TCP and UDP) between the nodes`
+    return { message: `no speaker answers on ${list(whose)}; ${cure}` }
   }
   if (deaf.length === 0) return null
   return { message: `the speakers of ${list(deaf)} answer by TCP only; open port ${ring.port}/UDP between the nodes` }
