@@ -1,30 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Why no node announces a Service that has an address, as one reason for the whole Service. */
+
+import { hash } from 'node:crypto'
 import type { BgpAdvertisement, L2Advertisement } from '../model/advertisement.ts'
 import type { Endpoint } from '../model/endpoint.ts'
+import { fleetRouteOf, needsPermit } from '../model/fleet.ts'
 import type { Model } from '../model/model.ts'
 import { EXCLUDE_LABEL } from '../model/node.ts'
-import { matchesAny } from '../model/selector.ts'
-import type { Service } from '../model/service.ts'
+import type { AnnouncedService, Service } from '../model/service.ts'
 import { join, list } from '../model/wording.ts'
-import { type BgpPlan, nodesWith, planBgp, withoutEndpoints } from './bgp.ts'
-import { routesFor } from './bgp-routes.ts'
+import { type BgpPlan, planBgp, withoutEndpoints } from './bgp.ts'
 import { clusterRouteOf, withdrawn } from './clusters.ts'
 import { holdingOf } from './eligibility.ts'
 import { type L2Plan, planL2, surveyL2 } from './l2.ts'
 import type { Silence, SilenceReason } from './silence.ts'
-import type { World } from './world.ts'
+import type { Site, World } from './world.ts'
 
 /**
- * Reasons in addition to those of plans: by the plan a node announces, but it has no session with a router, no speaker
- * reports that it does, or no speaker may run.
+ * Reasons in addition to those of plans: by the plan a node announces, but it has no session with a router, its speaker is
+ * missing or has no permit, or no speaker may run.
  */
 export const UNANNOUNCED_REASONS = ['noSession', 'speakerSilent', 'speakersForbidden'] as const
 
-/**
- * `message` is one sentence for people. `nodes`: those that should announce, if no speaker reports that one does, or those
- * that the label excludes.
- */
+/** `message` is one sentence for people. `nodes`: those that the label excludes. */
 export type Unannounced = Readonly<{
   reason: SilenceReason | (typeof UNANNOUNCED_REASONS)[number]
   message: string
@@ -43,7 +41,7 @@ const AS_IF_PERMITTED = { permits: { has: () => true } }
 export type SessionDown = Readonly<{ node: string; peer: string; why: string }>
 
 /** Why no node can announce the Service, whatever its endpoints are; null: its endpoints have to be checked. */
-export function whyUnadvertised(service: Service, { model }: World): Unannounced | null {
+export function whyUnadvertised(service: AnnouncedService, { model }: World): Unannounced | null {
   const holding = holdingOf(service, model)
   if (!holding.ok) return unannounced(holding.silence)
   if (!clusterRouteOf(service, holding, AS_IF_PERMITTED).announces) return unannounced(withdrawn(service))
@@ -52,33 +50,25 @@ export function whyUnadvertised(service: Service, { model }: World): Unannounced
   return unannounced(unadvertised(service, pool, [...model.nodes.keys()]))
 }
 
-/**
- * Says so if every session that could carry the routes of the Service is down, whatever its endpoints are. Null: one is
- * not, or a node may answer on Layer 2.
- */
+/** Says so if nodes would send the routes of the Service, and none of their sessions is up. Otherwise null. */
 export function whyUnheard(
-  service: Service,
-  { model, speakers }: World,
-  sessionsDown: readonly SessionDown[],
+  service: AnnouncedService,
+  endpoints: readonly Endpoint[],
+  { sessionsDown, ...known }: World & Readonly<{ sessionsDown: readonly SessionDown[] }>,
 ): Unannounced | null {
-  const holding = holdingOf(service, model)
-  if (!holding.ok || sessionsDown.length === 0) return null
-  const { pool, ips } = holding
-  if (model.l2ByPool.get(pool.name)?.some(({ nodes }) => nodes.size > 0)) return null
-  const ads = model.bgpByPool.get(pool.name)?.filter((ad) => matchesAny(ad.serviceSelectors, service.labels)) ?? []
-  const byPeer = Map.groupBy(sessionsDown, ({ peer }) => peer)
-  const found: SessionDown[] = []
-  for (const peer of model.peers) {
-    const own = ads.filter((ad) => routesFor(peer, { ads: [ad], ips: [...ips.values()] }).length > 0)
-    const down = new Map(byPeer.get(peer.name)?.map((session) => [session.node, session]))
-    for (const node of nodesWith(peer, model)) {
-      if (!speakers.has(node) || !own.some(({ nodes }) => nodes.has(node))) continue
-      const session = down.get(node)
+  const world = { ...known, ...AS_IF_PERMITTED }
+  if (surveyL2(service, endpoints, world).announcer) return null
+  const byNode = Map.groupBy(sessionsDown, ({ node }) => node)
+  const found = new Set<SessionDown>()
+  for (const node of world.speakers) {
+    const plan = planBgp(service, endpoints, { world, node })
+    for (const { peer } of plan.announce ? plan.routes : []) {
+      const session = byNode.get(node)?.find((one) => one.peer === peer)
       if (!session) return null
-      found.push(session)
+      found.add(session)
     }
   }
-  return found.length === 0 ? null : noSession(service, found)
+  return found.size === 0 ? null : noSession(service, [...found])
 }
 
 /** Those of both protocols. */
@@ -89,42 +79,76 @@ function advertisementsOf(
   return [...(l2ByPool.get(pool) ?? []), ...(bgpByPool.get(pool) ?? [])]
 }
 
-/** Called if no speaker reports that it announces the Service. `sessionsDown`: what speakers report of their sessions. */
-export function whyUnannounced(
-  service: Service,
+/** A speaker and its place. `interfaces`: those that an advertisement may name there; `cards`: those that answer ARP. */
+export type Teller = Site & Readonly<{ interfaces: ReadonlySet<string>; cards: readonly string[] }>
+
+/**
+ * Whether this speaker is the one that tells why no node announces the Service. Without a member list no speaker knows
+ * whether another one lives, so each tells.
+ */
+export function tellsOf(key: string, { world, node }: Site): boolean {
+  const tellers = TELLERS.get(world) ?? [...world.speakers].filter((name) => !world.unaware?.has(name)).toSorted()
+  TELLERS.set(world, tellers)
+  return tellers.length === 0 || tellers[hash('sha256', key, 'buffer').readUInt32BE() % tellers.length] === node
+}
+
+const TELLERS = new WeakMap<World, readonly string[]>()
+
+/**
+ * What a speaker tells of a Service. Null: a node announces it, or the leader knows the reason from the configuration
+ * (`whyUnadvertised`).
+ */
+export function silenceToTell(
+  service: AnnouncedService,
   endpoints: readonly Endpoint[],
-  { sessionsDown = [], ...known }: World & Readonly<{ sessionsDown?: readonly SessionDown[] }>,
-): Unannounced {
-  const world = { ...known, ...AS_IF_PERMITTED }
+  teller: Teller,
+): Unannounced | null {
+  const { world, node, interfaces, cards } = teller
+  const { key } = service
+  if (whyUnadvertised(service, world)) return null
+  // Without a member list, the elected node may be lost, or lack the interfaces.
+  const owner = world.networks ? null : surveyL2(service, endpoints, world).announcer?.node
+  const alone = owner && { speakers: new Set(world.model.nodes.get(owner)?.isLost ? [] : [owner]) }
+  const isOnlyLayer2 = alone && !sendersOf(service, endpoints, world).some(() => true)
+  const known = isOnlyLayer2 ? { ...world, ...alone, interfaces: new Map([[node, interfaces]]) } : world
+  const why = whyUnannounced(service, endpoints, known)
+  if (!why) return needsPermit(service) && !world.permits?.has(key) ? withoutPermit(service) : null
+  if (why.reason === 'announceFailed')
+    return { ...why, message: `${why.message}; ${node} has ${list(cards) || 'none'}` }
+  const all = { ...world, ...AS_IF_PERMITTED, speakers: new Set(world.model.nodes.keys()) }
+  if (all.speakers.size === known.speakers.size) return why
+  const heir = surveyL2(service, endpoints, all).announcer?.node
+  const missing = heir === undefined ? [...sendersOf(service, endpoints, all)] : [heir]
+  return missing.length > 0 ? noSpeaker(service, missing) : why
+}
+
+/** The nodes that send routes of the Service by their plans. */
+function sendersOf(service: AnnouncedService, endpoints: readonly Endpoint[], world: World): IteratorObject<string> {
+  return world.speakers.values().filter((node) => planBgp(service, endpoints, { world, node }).announce)
+}
+
+/** Why no node announces the Service by its plan; null if one does. A strict Service counts as permitted. */
+export function whyUnannounced(
+  service: AnnouncedService,
+  endpoints: readonly Endpoint[],
+  known: World,
+): Unannounced | null {
+  const world = { ...known, ...AS_IF_PERMITTED, draining: false }
   const holding = holdingOf(service, world.model)
   if (!holding.ok) return unannounced(holding.silence)
   if (!clusterRouteOf(service, holding, world).announces) return unannounced(withdrawn(service))
   if (!endpoints.some(({ canServe }) => canServe)) return unannounced(withoutEndpoints(service.key))
+  const { announcer, heir } = surveyL2(service, endpoints, world)
+  if (announcer || sendersOf(service, endpoints, world).some(() => true)) return null
   const excluded = whyExcluded(service, holding.pool.name, world)
   if (excluded) return excluded
   const nodes = [...world.model.nodes.keys()].filter((node) => world.speakers.has(node))
-  const { announcer, heir } = surveyL2(service, endpoints, world)
-  if (announcer) return speakerSilent([announcer.node], 'answer', holding.ip)
-  const plans = nodes.map((node) => [node, planBgp(service, endpoints, { world, node })] as const)
-  const routing = plans.flatMap(([node, plan]) => (plan.announce ? [{ node, routes: plan.routes }] : []))
-  if (routing.length > 0) {
-    const isDown = (node: string, peer: string) => sessionsDown.find((one) => one.node === node && one.peer === peer)
-    const pairs = routing.flatMap(({ node, routes }) => [...new Set(routes.map(({ peer }) => isDown(node, peer)))])
-    const down = pairs.filter((one) => one !== undefined)
-    if (down.length === pairs.length) return noSession(service, down)
-    if (!clusterRouteOf(service, holding).announces) return unannounced(withdrawn(service))
-    return speakerSilent(
-      routing.map(({ node }) => node),
-      'send routes',
-      holding.ip,
-    )
-  }
   const isLayer2 = world.model.l2ByPool.get(holding.pool.name)?.some((ad) => ad.nodes.size > 0) ?? false
   const judged = heir === null ? (isLayer2 ? nodes : []) : [heir]
   const layer2Plans = judged.values().map((node) => planL2(service, endpoints, { world, node }))
   const layer2 = silenceAmong(layer2Plans, 'noMatchingAdvertisement')
   const bgp = silenceAmong(
-    plans.values().map(([, plan]) => plan),
+    nodes.values().map((node) => planBgp(service, endpoints, { world, node })),
     'notOwner',
   )
   // Layer 2 is not for an address of several clusters, so what prevents BGP is the reason.
@@ -133,7 +157,11 @@ export function whyUnannounced(
 }
 
 /** Null: an advertisement is for a node that may announce, or for none at all. */
-function whyExcluded({ key }: Service, pool: string, { model, ignoreExcludeLabel }: World): Unannounced | null {
+function whyExcluded(
+  { key }: AnnouncedService,
+  pool: string,
+  { model, ignoreExcludeLabel }: World,
+): Unannounced | null {
   const selected = advertisementsOf(pool, model).map(({ nodes }) => nodes)
   const isExcluded = (node: string) => model.nodes.get(node)?.excluded === true
   if (ignoreExcludeLabel || !selected.every((some) => some.values().every(isExcluded))) return null
@@ -145,7 +173,7 @@ function whyExcluded({ key }: Service, pool: string, { model, ignoreExcludeLabel
 }
 
 /** Nodes would send the routes of the Service, but have none of these sessions. */
-export function noSession({ key }: Pick<Service, 'key'>, sessions: readonly SessionDown[]): Unannounced {
+function noSession({ key }: Pick<Service, 'key'>, sessions: readonly SessionDown[]): Unannounced {
   const nodes = Map.groupBy(sessions, ({ peer, why }) => `BGPPeer ${peer}${why === '' ? '' : `: ${why}`}`)
   const clauses = [...nodes].map(([what, some]) => {
     const names = some.map(({ node }) => node).toSorted()
@@ -164,7 +192,7 @@ function unannounced({ reason, message }: Silence): Unannounced {
   return { reason, message }
 }
 
-function unadvertised({ key }: Service, pool: string, nodes: readonly string[]): Silence {
+function unadvertised({ key }: AnnouncedService, pool: string, nodes: readonly string[]): Silence {
   const message =
     nodes.length === 0
       ? `there are no Nodes that could announce ${key}`
@@ -172,8 +200,17 @@ function unadvertised({ key }: Service, pool: string, nodes: readonly string[]):
   return { announce: false, reason: 'noMatchingAdvertisement', message }
 }
 
-function speakerSilent(nodes: readonly string[], verb: string, ip: string): Unannounced {
-  const silent = nodes.length === 1 ? 'its speaker does not say so' : 'the speaker of none of them says so'
-  const message = `${list(nodes.toSorted())} should ${verb} for ${ip}, but ${silent}; look at the speaker pods`
-  return { reason: 'speakerSilent', message, nodes }
+/** These nodes would announce the Service, if they had a speaker. */
+export function noSpeaker({ key }: Pick<Service, 'key'>, nodes: readonly string[]): Unannounced {
+  const message =
+    `no speaker runs on ${list(nodes.toSorted())}, where ${key} should be announced; ` +
+    'check the nodeSelector and the tolerations of the DaemonSet, and its Pods'
+  return { reason: 'speakerSilent', message }
+}
+
+/** Nodes could announce a strict Service. By its annotation other clusters serve it, or this one should. */
+function withoutPermit(service: AnnouncedService): Unannounced {
+  if (!fleetRouteOf(service).announces) return unannounced(withdrawn(service))
+  const message = `the speakers have no permit for the strict Service ${service.key}; check that the fleet controller runs, and that they reach it`
+  return { reason: 'speakerSilent', message }
 }

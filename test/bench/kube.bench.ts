@@ -73,7 +73,7 @@ const collect: () => void = runInNewContext('gc')
 
 function bytesOfOne(): number {
   const before = heapBytes()
-  const announcers = new Announcers({ onNews: () => {}, onChange: () => {}, onSessions: () => {} })
+  const announcers = new Announcers({ onChange: () => {}, onSessions: () => {} })
   const known = announcers.statuses('bgp')
   const listed = Array.from({ length: STATUSES }, (_, index) => known.trim(bgpStatus(index)) ?? [])
   for (const _ of known.replace(listed.splice(0).flat())) continue

@@ -41,6 +41,7 @@ function everything(): string {
     reportsBgp: () => false,
     otherSender: () => null,
     duties: () => [],
+    whySilent: () => null,
     members: () => new Set(),
     conflicts: { active: () => [], counts: () => [['192.0.2.1', 1]] },
     decisions: () => [[SERVICE, { text: '', ips: ['192.0.2.1'], why: {} }]],

@@ -62,6 +62,7 @@ function registered(daemon: DaemonName): string[] {
       reportsBgp: unasked,
       otherSender: unasked,
       duties: unasked,
+      whySilent: unasked,
     }
     const conflicts = { active: unasked, counts: unasked }
     registerSpeakerMetrics(metrics, { node: '', configuration, conflicts, ...readings })

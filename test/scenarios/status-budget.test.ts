@@ -55,6 +55,7 @@ class Cluster {
         excludeInterfaces: [],
         ring: () => this.world.speakers,
         reportsBgp: (key) => this.#reports(name, key),
+        whySilent: () => null,
         otherSender: () => null,
         reachable: async () => {},
         decided: async () => {},

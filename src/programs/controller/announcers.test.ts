@@ -21,13 +21,11 @@ function list(known: Knowledge, ...objects: readonly object[]): void {
 
 function rig() {
   const changes: string[] = []
-  let news = 0
   const announcers: Announcers = new Announcers({
-    onNews: () => news++,
     onSessions: () => {},
     onChange: (service) => changes.push(`${service} ${announcers.has(service) ? 'begins' : 'ends'}`),
   })
-  return { announcers, news: () => news, take: () => changes.splice(0) }
+  return { announcers, take: () => changes.splice(0) }
 }
 
 test('a Service is announced from the first object that says so to the last, of either kind', () => {
@@ -44,10 +42,10 @@ test('a Service is announced from the first object that says so to the last, of 
 })
 
 test('a list that says the same changes nothing, and another object by that name counts for its own Service', () => {
-  const { announcers, news, take } = rig()
+  const { announcers, take } = rig()
   const l2 = announcers.statuses('layer2')
   for (let time = 0; time < 3; time++) list(l2, status('one', 'web'))
-  assert.deepEqual([take(), news()], [['default/web begins'], 3])
+  assert.deepEqual(take(), ['default/web begins'])
   list(l2, status('one', 'db'))
   assert.deepEqual(take(), ['default/db begins', 'default/web ends'])
 })
@@ -130,22 +128,15 @@ test('a Service is announced by BGP while one of its BGPPeers has a session with
   }
 })
 
-test('the sessions that would carry a Service are named, if it is announced by nothing else', () => {
+test('the sessions that are down are named, without those of lost nodes; and whether a Service lacks only them', () => {
   const { announcers } = rig()
-  const [l2, bgp, sessions] = [announcers.statuses('layer2'), announcers.statuses('bgp'), announcers.sessions]
-  const named = (service: string) =>
-    announcers.sessionsDown(`default/${service}`).ofService.map(({ node, peer }) => `${node} ${peer}`)
-  list(bgp, status('one', 'web'), status('two', 'both'), status('three', 'web', {}, 'node-2'))
-  list(l2, status('four', 'both'))
-  list(sessions, session('node-1', 'tor'), session('node-2', 'tor'), session('node-1', 'other'))
-  assert.deepEqual([named('web'), named('both'), named('gone')], [['node-1 tor', 'node-2 tor'], [], []])
-  assert.equal(announcers.sessionsDown('default/gone').all.length, 3)
-  list(bgp, status('five', 'late'))
-  assert.deepEqual(named('late'), ['node-1 tor', 'node-2 tor'])
-  announcers.lost(new Set(['node-2']))
-  assert.deepEqual(named('late'), ['node-1 tor'])
-  announcers.lost(new Set(['node-1'])) // that is the reason now
-  assert.deepEqual(named('late'), [])
+  list(announcers.statuses('bgp'), status('one', 'web'), status('two', 'both'), status('three', 'web', {}, 'node-2'))
+  list(announcers.statuses('layer2'), status('four', 'both'))
+  list(announcers.sessions, session('node-1', 'tor'), session('node-2', 'tor'), session('node-1', 'other'))
+  const unheard = ['web', 'both', 'gone'].filter((name) => announcers.sessionsDown(`default/${name}`).isUnheard)
+  assert.deepEqual([unheard, announcers.sessionsDown('default/gone').all.length], [['web'], 3])
+  announcers.lost(new Set(['node-1']))
+  assert.equal(announcers.sessionsDown('default/web').all.length, 1)
 })
 
 test('of each BGPPeer, the sessions that nodes should have are counted, and those that are up', () => {
@@ -191,15 +182,4 @@ test('a session that flaps costs one look at each of its Services for each chang
   list(sessions, session('node-0', 'tor'))
   list(sessions, session('node-0', 'tor'), session('node-0', 'other'))
   assert.equal(take().length, 0)
-})
-
-test('a node speaks while it announces anything: it is not lost, and has a session', () => {
-  const { announcers } = rig()
-  list(announcers.statuses('bgp'), status('one', 'web'))
-  assert.deepEqual([announcers.speaks(['node-1', 'node-2']), announcers.speaks(['node-2'])], [true, false])
-  announcers.lost(new Set(['node-1']))
-  assert.equal(announcers.speaks(['node-1']), false)
-  announcers.lost(new Set())
-  list(announcers.sessions, session('node-1', 'tor'))
-  assert.equal(announcers.speaks(['node-1']), false)
 })

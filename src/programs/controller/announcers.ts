@@ -19,8 +19,6 @@ import { type SessionCount, Sessions } from './sessions.ts'
 import { type Group, SpeakerStatuses, type Tally } from './speaker-statuses.ts'
 
 export type AnnouncerHooks = Readonly<{
-  /** A status object arrived. */
-  onNews(): void
   /** The first speaker now announces the Service (`namespace/name`), or the last one no longer does. */
   onChange(service: string): void
   /** `sessionCounts` may have changed. */
@@ -30,12 +28,12 @@ export type AnnouncerHooks = Readonly<{
 /** The sessions that nodes should have and do not have. */
 export type SessionsDown = Readonly<{
   all: readonly SessionDown[]
-  /** Those that could carry the routes of the Service, if nobody announces it for lack of them. */
-  ofService: readonly SessionDown[]
+  /** The Service has status objects, and none of them counts. */
+  isUnheard: boolean
 }>
 
 /** A running watch on the status objects, until `stop`. */
-export type AnnouncementWatch = Pick<Announcers, 'has' | 'sessionsDown' | 'sessionCounts' | 'all' | 'speaks' | 'lost'> &
+export type AnnouncementWatch = Pick<Announcers, 'has' | 'sessionsDown' | 'sessionCounts' | 'all' | 'lost'> &
   Readonly<{
     /** Resolves when all existing status objects have been read. */
     ready: Promise<unknown>
@@ -81,8 +79,6 @@ export function watchAnnouncements(
   })
 }
 
-const NO_PEERS: readonly string[] = Object.freeze([])
-
 export class Announcers {
   /** The store for the BGPSessionStates. */
   readonly sessions: Knowledge
@@ -116,16 +112,9 @@ export class Announcers {
     return all
   }
 
-  /** Whether the speaker of one of these nodes announces anything, as far as is known. */
-  speaks(nodes: readonly string[]): boolean {
-    return nodes.some((node) => this.#statuses.some((statuses) => statuses.of(node).some(({ counts }) => counts)))
-  }
-
   sessionsDown(service: string): SessionsDown {
-    const tally = this.#tallies.get(service)
-    const peers = tally?.count === 0 ? tally.unheard : []
     const all = [...this.#sessions.down()].filter(({ node }) => !this.#lost.has(node))
-    return { all, ofService: all.filter(({ peer }) => peers.includes(peer)) }
+    return { all, isUnheard: this.#tallies.get(service)?.count === 0 }
   }
 
   /** The numbers of sessions, by BGPPeer. */
@@ -144,9 +133,8 @@ export class Announcers {
   statuses(protocol: 'layer2' | 'bgp'): Knowledge {
     const statuses = new SpeakerStatuses(protocol, {
       counts: (node, peers) => this.#counts(node, peers),
-      begin: (service, node, group) => this.#begin(service, node, group),
+      begin: (service, group) => this.#begin(service, group),
       end: (tally, group) => this.#end(tally, group),
-      onNews: () => this.#hooks.onNews(),
     })
     this.#statuses.push(statuses)
     return statuses
@@ -156,11 +144,10 @@ export class Announcers {
     return !this.#lost.has(node) && (peers.length === 0 || peers.some((peer) => !this.#sessions.isDown(node, peer)))
   }
 
-  #begin(service: string, node: string, { counts, peers }: Group): Tally {
-    const tally = this.#tallies.get(service) ?? { service, objects: 0, count: 0, unheard: NO_PEERS }
+  #begin(service: string, { counts }: Group): Tally {
+    const tally = this.#tallies.get(service) ?? { service, objects: 0, count: 0 }
     if (tally.objects++ === 0) this.#tallies.set(service, tally)
     if (counts) this.#add(tally, 1)
-    else if (!this.#lost.has(node)) tally.unheard = peers
     return tally
   }
 
@@ -171,16 +158,11 @@ export class Announcers {
 
   /** Finds the groups of this node that begin or cease to count. */
   #recount(node: string): void {
-    const isLost = this.#lost.has(node)
     for (const group of this.#statuses.flatMap((statuses) => [...statuses.of(node)])) {
       const counts = this.#counts(node, group.peers)
-      if (counts === group.counts && !isLost) continue
-      const by = Number(counts) - Number(group.counts)
+      if (counts === group.counts) continue
       group.counts = counts
-      for (const tally of group.tallies.values()) {
-        if (!counts) tally.unheard = isLost ? NO_PEERS : group.peers
-        if (by !== 0) this.#add(tally, by)
-      }
+      for (const tally of group.tallies.values()) this.#add(tally, counts ? 1 : -1)
     }
   }
 

@@ -85,8 +85,8 @@ export async function openCluster(flags: ControllerFlags, log: Log): Promise<Con
   }
   const announcements: StatusReaders = {
     hear: (hooks) => watchAnnouncements(place, hooks),
-    diagnose: (service, model, sessions) =>
-      diagnose(service, { api, speakers, barred, sessions, world: worldOf(model, null) }),
+    diagnose: (service, model, words) =>
+      diagnose(service, { api, speakers, barred, ...words, world: worldOf(model, null) }),
   }
   const readers = { installation, announcements, findWriter: (service: KubeObject) => findWriter(api, service) }
   const cluster = clusterReader({ ...place, speakers, barred, hasWebhooks: flags['webhook-mode'] !== 'disabled' })

@@ -6,6 +6,7 @@
  * keep the objects in memory; the leader decides and writes (term.ts).
  */
 
+import { readSilence, UNANNOUNCED } from '../../advice/silence-report.ts'
 import type { AnnouncedBy } from '../../advice/status-document.ts'
 import type { PoolCounters } from '../../ipam/ledger.ts'
 import type { TakenAddresses } from '../../ipam/taken.ts'
@@ -26,13 +27,14 @@ import type { Installation } from '../daemon/installation.ts'
 import { ProblemLog } from '../daemon/problem-log.ts'
 import { Allocations } from './allocations.ts'
 import { AnnouncedConditions } from './announced.ts'
-import type { AnnouncementWatch, AnnouncerHooks, SessionsDown } from './announcers.ts'
-import { unlessHeldBack } from './diagnose.ts'
+import type { AnnouncementWatch, AnnouncerHooks } from './announcers.ts'
+import { type SpeakerWords, unlessHeldBack } from './diagnose.ts'
 import type { Keeper } from './keeper.ts'
 import { KnownNetworks } from './known-networks.ts'
 import { type PacedStatus, peerStatuses } from './paced-statuses.ts'
 import type { RivalsOptions } from './rivals.ts'
 import { Services } from './services.ts'
+import { SpeakerLists } from './speaker-lists.ts'
 import { Statuses } from './statuses.ts'
 import { Term } from './term.ts'
 
@@ -62,8 +64,8 @@ export type ControllerOptions = Readonly<{
 export type StatusReaders = Readonly<{
   /** Starts following the status objects of the speakers; called only while this controller leads. */
   hear(hooks: AnnouncerHooks): AnnouncementWatch
-  /** Why no node announces a Service; null if one may do so without a status. Throws Fault if unknown. */
-  diagnose(service: Service, model: Model, sessions: SessionsDown): Promise<Unannounced | null>
+  /** Why no node announces a Service; null if no reason is known. Throws Fault if it cannot be asked for now. */
+  diagnose(service: Service, model: Model, words: SpeakerWords): Promise<Unannounced | null>
 }>
 
 /** Read-only view of a running controller. */
@@ -98,6 +100,8 @@ export class Controller {
   readonly #loop = new Loop(() => this.#turn())
   readonly #problemLog: ProblemLog
   readonly #announced: AnnouncedConditions | null
+  /** By Service: why no node announces it. */
+  readonly #silences: SpeakerLists
   #sourceProblems: readonly Problem[] = []
   #inbox: ObjectEvent[] = []
   /** Null while another controller leads. */
@@ -120,6 +124,10 @@ export class Controller {
     this.#problemLog = new ProblemLog(log, (problem) => source.locate(problem))
     this.#isDue = options.standby !== true
     this.#announced = options.announcements ? this.#announcedConditions(options.announcements) : null
+    const isLive = (node: string) =>
+      this.#configuration.model?.nodes.has(node) === true && this.#announced?.hears(node) === true
+    const onChange = (key: string) => this.#announced?.changed(key)
+    this.#silences = new SpeakerLists({ namespace, isLive, code: UNANNOUNCED, onChange })
   }
 
   /** Resolves when all objects have been read and, unless on standby, all Services are decided on and written. */
@@ -232,7 +240,7 @@ export class Controller {
     }
     if (this.#configuration.stale) {
       const model = this.#configuration.reload()
-      if (model) this.#announced?.lost(lostNodes(model), model.nodes.size)
+      if (model) this.#announced?.lost(lostNodes(model))
       this.#announced?.reconsider()
     }
     if (this.#isDue) this.#begin()
@@ -249,6 +257,7 @@ export class Controller {
   #take(event: ObjectEvent): void {
     this.#statuses.take(event)
     this.#networks.take(event)
+    this.#silences.take(event)
     if (this.#configuration.apply(event)) return
     const change = this.#services.take(event)
     if (!change) return
@@ -269,7 +278,8 @@ export class Controller {
         const service = this.#services.get(key)?.service
         const { model } = this.#configuration
         if (!service || !model) throw new Fault({ code: 'unknown' }, `${key} is not known yet`)
-        return unlessHeldBack(await diagnose(service, model, sessions), service, this.#configuration)
+        const told = readSilence(this.#silences.get(key) ?? '', service)
+        return unlessHeldBack(await diagnose(service, model, { told, sessions }), service, this.#configuration)
       },
       write: (key, condition) => this.#term?.announced(key, condition),
       onSessions: () => this.#loop.poke(),

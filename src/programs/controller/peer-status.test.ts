@@ -15,9 +15,8 @@ const tor = (myASN = 64500) => metallb('BGPPeer', 'tor', { myASN, peerASN: 64501
 /** What else is read of the speakers. */
 const SILENT = {
   has: () => false,
-  speaks: () => false,
   all: () => new Map(),
-  sessionsDown: () => ({ all: [], ofService: [] }),
+  sessionsDown: () => ({ all: [], isUnheard: false }),
   lost: () => {},
 }
 

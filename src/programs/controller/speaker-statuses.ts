@@ -13,8 +13,6 @@ export type Tally = {
   readonly service: string
   objects: number
   count: number
-  /** BGPPeers of the last object that does not count because none of them has a session. */
-  unheard: readonly string[]
 }
 
 /** Objects by which one node says the same of several Services. */
@@ -29,9 +27,8 @@ export type Group = {
 type StatusCounting = Readonly<{
   /** Whether a new group of this node counts. */
   counts(node: string, peers: Group['peers']): boolean
-  begin(service: string, node: string, group: Group): Tally
+  begin(service: string, group: Group): Tally
   end(tally: Tally, group: Group): void
-  onNews(): void
 }>
 
 const NONE = Object.freeze({})
@@ -116,7 +113,6 @@ export class SpeakerStatuses implements Knowledge {
   rewind(): void {}
 
   #set(object: KubeObject, service: string): null {
-    this.#counting.onNews()
     const { name } = object.metadata
     const [node, peers] = [textAt(object, 'node'), textAt(object, 'peers')]
     const own = this.#groups.get(node) ?? new Map<string, Group>()
@@ -128,7 +124,7 @@ export class SpeakerStatuses implements Knowledge {
     if (service !== '') {
       const group = own.get(peers) ?? this.#newGroup(node, peers)
       own.set(peers, group)
-      group.tallies.set(name, this.#counting.begin(service, node, group))
+      group.tallies.set(name, this.#counting.begin(service, group))
     }
     for (const [key, { tallies }] of own) if (tallies.size === 0) own.delete(key)
     if (own.size === 0) this.#groups.delete(node)

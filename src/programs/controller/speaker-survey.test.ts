@@ -3,8 +3,6 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { KubeApi } from '../../kube/api.ts'
 import { systemClock } from '../../lib/clock.ts'
-import { createLog } from '../../lib/log.ts'
-import { missingInterface } from '../daemon/missing-interface.ts'
 import { SpeakerSurvey } from './speaker-survey.ts'
 
 const OURS = { app: 'metallb', component: 'speaker' }
@@ -18,15 +16,14 @@ const pod = (nodeName: string, labels: object, status: object = RUNS) => ({
 })
 const state = (name: string) => ({ metadata: { name } })
 
-const ROWS: readonly (readonly [string, readonly object[], readonly object[], readonly string[]])[] = [
-  ['each keeps its state', [pod('a', OURS), pod('b', OURS)], [state('speaker-a'), state('speaker-b')], []],
-  ['one keeps none', [pod('b', OURS), pod('a', OURS)], [state('speaker-a'), state('controller')], ['b']],
-  ['installed by the chart', [pod('a', CHART)], [], ['a']],
-  ['its process runs', [pod('a', OURS, container({ running: {} }))], [], ['a']],
-  ['its process does not start', [pod('a', OURS, container({ waiting: { reason: 'CrashLoopBackOff' } }))], [], []],
-  ['its image is not there', [pod('a', OURS, { phase: 'Pending' })], [], []],
-  ['a Pod of another kind', [pod('a', { app: 'metallb', component: 'controller' })], [], []],
-  ['no speaker at all', [], [], []],
+const ROWS: readonly (readonly [string, readonly object[], readonly string[]])[] = [
+  ['installed by our manifest', [pod('a', OURS), pod('b', OURS)], ['a', 'b']],
+  ['installed by the chart', [pod('a', CHART)], ['a']],
+  ['its process runs', [pod('a', OURS, container({ running: {} }))], ['a']],
+  ['its process does not start', [pod('a', OURS, container({ waiting: { reason: 'CrashLoopBackOff' } }))], []],
+  ['its image is not there', [pod('a', OURS, { phase: 'Pending' })], []],
+  ['a Pod of another kind', [pod('a', { app: 'metallb', component: 'controller' })], []],
+  ['no speaker at all', [], []],
 ]
 
 function survey(pods: readonly object[], states: readonly object[]) {
@@ -40,13 +37,13 @@ function survey(pods: readonly object[], states: readonly object[]) {
     },
     close: () => {},
   }
-  const speakers = new SpeakerSurvey({ api, namespace: 'metallb-system', clock: systemClock, log: createLog('none') })
+  const speakers = new SpeakerSurvey({ api, namespace: 'metallb-system', clock: systemClock })
   return { speakers, asked }
 }
 
-for (const [name, pods, states, mute] of ROWS) {
-  test(`speakers that announce without saying so: ${name}`, async () => {
-    assert.deepEqual(await survey(pods, states).speakers.mute(), mute)
+for (const [name, pods, nodes] of ROWS) {
+  test(`nodes with a running speaker: ${name}`, async () => {
+    assert.deepEqual([...(await survey(pods, []).speakers.running()).keys()], nodes)
   })
 }
 
@@ -68,18 +65,6 @@ test('which speakers drain a cordoned node is read from the arguments of their P
   )
 })
 
-test('what nodes have instead of an interface that they lack is read from what their speakers say', async () => {
-  const message = missingInterface({ ads: ['lan', 'dmz'], interfaces: ['eth9'], there: ['eth0', 'eth1'] })
-  const states = [
-    { ...state('speaker-a'), status: { conditions: [{ type: 'metallb.io/interfaceMissing', message }] } },
-    { ...state('speaker-b'), status: { conditions: [{ type: 'metallb.io/mtuDiffers', message: 'x' }] } },
-  ]
-  assert.deepEqual(
-    [...(await survey([], states).speakers.interfaces())],
-    [['a', { ads: ['lan', 'dmz'], there: 'eth0 and eth1' }]],
-  )
-})
-
 test('what a speaker reports about its interfaces is kept with it, up to a length', async () => {
   const conditions = ['noCarrier', 'mtuDiffers'].map((code) => ({
     type: `metallb.io/${code}`,
@@ -91,6 +76,6 @@ test('what a speaker reports about its interfaces is kept with it, up to a lengt
 
 test('a thousand who ask at once are served by one look', async () => {
   const { speakers, asked } = survey([pod('a', OURS)], [])
-  await Promise.all(Array.from({ length: 1000 }, () => speakers.mute()))
+  await Promise.all(Array.from({ length: 1000 }, () => speakers.running()))
   assert.equal(asked.length, 2)
 })

@@ -1,19 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * Finds speakers that may announce without saying so: MetalLB writes ServiceL2Status since 0.14.6, and ServiceBGPStatus
- * since 0.15. While nodes are switched from older versions, a Service without status objects may still be announced.
- * Speakers with a ConfigurationState `speaker-<node>` (ours, and MetalLB's since 0.15.3) write the status objects.
- */
-
+/** Finds the nodes with a running speaker, and what each reports about its links. */
 import { CONDITION_PREFIX, type NodeCode, TORN_CODES } from '../../advice/node-codes.ts'
 import type { KubeApi } from '../../kube/api.ts'
 import { listAll } from '../../kube/list.ts'
 import { CONFIGURATION_STATES, PODS, pathOf, type Resource } from '../../kube/resource.ts'
 import { Slices } from '../../kube/slices.ts'
 import type { Clock } from '../../lib/clock.ts'
-import type { Log } from '../../lib/log.ts'
 import { fieldAt, listAt, textAt } from '../../lib/unchecked.ts'
-import { type MissingInterface, readMissingInterface } from '../daemon/missing-interface.ts'
 import { isSpeakerPod } from '../daemon/speaker-pods.ts'
 
 /** All calls within this time share one answer: thousands of Services can become silent at once. */
@@ -23,7 +16,7 @@ const RUNNING = 'Running'
 const EVEN_SPREAD = '--l2-even-spread'
 const DRAIN_ON_CORDON = '--drain-on-cordon'
 
-export type SpeakerSurveyOptions = Readonly<{ api: KubeApi; namespace: string; clock: Clock; log: Log }>
+export type SpeakerSurveyOptions = Readonly<{ api: KubeApi; namespace: string; clock: Clock }>
 
 /** What only a speaker can see: what makes it a later choice on Layer 2, and closed paths to other speakers. */
 const LINK_CODES = [
@@ -47,32 +40,16 @@ export type RunningSpeakers = ReadonlyMap<
   Readonly<{ drainsOnCordon: boolean; calmFlag?: string; links?: LinkFindings }>
 >
 
-type Survey = Readonly<{
-  running: RunningSpeakers
-  stalled: ReadonlyMap<string, string>
-  mute: readonly string[]
-  interfaces: ReadonlyMap<string, MissingInterface>
-}>
+type Survey = Readonly<{ running: RunningSpeakers; stalled: ReadonlyMap<string, string> }>
 
 export class SpeakerSurvey {
   readonly #options: SpeakerSurveyOptions
   readonly #slices = new Slices()
   #look: Promise<Survey> | null = null
   #lookedMs = 0
-  #said = ''
 
   constructor(options: SpeakerSurveyOptions) {
     this.#options = options
-  }
-
-  /** Nodes with a running speaker that may write no status objects. Throws KubeFault. */
-  async mute(): Promise<readonly string[]> {
-    return (await this.#survey()).mute
-  }
-
-  /** The nodes that lack the interfaces of an L2Advertisement. Throws KubeFault. */
-  async interfaces(): Promise<ReadonlyMap<string, MissingInterface>> {
-    return (await this.#survey()).interfaces
   }
 
   /** Nodes with a running speaker. Throws KubeFault. */
@@ -111,14 +88,7 @@ export class SpeakerSurvey {
       }),
     )
     for (const node of ['', ...running.keys()]) stalled.delete(node)
-    const mute = [...running.keys()].filter((node) => !states.has(`${SPEAKER}-${node}`)).toSorted()
-    this.#say(mute)
-    const lacking = [...states].flatMap(([name, links]) => {
-      const missing = readMissingInterface(links?.interfaceMissing ?? '')
-      return missing ? [[name.replace(`${SPEAKER}-`, ''), missing] as const] : []
-    })
-    const interfaces = new Map(lacking)
-    return { running, stalled, mute, interfaces }
+    return { running, stalled }
   }
 
   /** Returns what `read` finds in the objects of our namespace, by a name, without keeping the objects. */
@@ -141,14 +111,6 @@ export class SpeakerSurvey {
     })
     found.delete('')
     return found
-  }
-
-  #say(nodes: readonly string[]): void {
-    if (nodes.join() === this.#said) return
-    this.#said = nodes.join()
-    const { log } = this.#options
-    if (nodes.length === 0) log.info('all speakers say what they announce')
-    else log.info('speakers that do not say what they announce: no Service is said to be silent meanwhile', { nodes })
   }
 }
 

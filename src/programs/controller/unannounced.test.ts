@@ -4,6 +4,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { l2, pool } from '../../../test/model/objects.ts'
 import { MemoryObjects } from '../../../test/sim/memory-objects.ts'
+import { pagedFindings } from '../../advice/paged-conditions.ts'
+import { UNANNOUNCED } from '../../advice/silence-report.ts'
 import { type Clock, systemClock } from '../../lib/clock.ts'
 import { createLog } from '../../lib/log.ts'
 import { Metrics } from '../../lib/metrics.ts'
@@ -31,13 +33,13 @@ const web: KubeObject = {
   metadata: { name: 'web', namespace: 'default', labels: {}, annotations: {} },
   spec: { type: 'LoadBalancer', ports: [{ port: 80 }] },
 }
-const NO_SESSIONS = { all: [], ofService: [] }
+const NO_SESSIONS = { all: [], isUnheard: false }
 const WHY = { reason: 'noEndpoints', message: 'default/web has no endpoint that can serve, on any node' } as const
 
 /** A controller that leads; no speaker announces anything before `announce` is called. */
 async function lead(api: MemoryObjects, clock = hasty()) {
   const lines: string[] = []
-  const told: { hooks: AnnouncerHooks | null; isAnnounced: boolean; why: Unannounced } = {
+  const told: { hooks: AnnouncerHooks | null; isAnnounced: boolean; why: Unannounced | null } = {
     hooks: null,
     isAnnounced: false,
     why: WHY,
@@ -58,7 +60,6 @@ async function lead(api: MemoryObjects, clock = hasty()) {
         return {
           has,
           all: () => new Map(),
-          speaks: () => true,
           sessionsDown: () => NO_SESSIONS,
           sessionCounts: () => new Map(),
           lost: () => {},
@@ -66,7 +67,7 @@ async function lead(api: MemoryObjects, clock = hasty()) {
           stop: () => {},
         }
       },
-      diagnose: async () => told.why,
+      diagnose: async (_, __, words) => told.why ?? words.told,
     },
   })
   await controller.start()
@@ -152,5 +153,32 @@ test('the condition follows a change of the configuration', async () => {
   told.why = { reason: 'announceFailed', message: 'no node has interface eth9' }
   api.apply(l2('lan', { interfaces: ['eth9'] }))
   await until(() => conditionIn(api)?.reason === 'announceFailed')
+  await controller.stop()
+})
+
+test('the leader copies what the speaker of a Node says, and nothing else', async () => {
+  const api = new MemoryObjects()
+  const metadata = { labels: {}, annotations: {} }
+  const stateOf = (node: string, sentence: string): KubeObject => {
+    const pages = pagedFindings(UNANNOUNCED, [['default/web', sentence]])
+    const status = {
+      conditions: pages.map(({ code, message }) => ({
+        type: `metallb.io/${code}`,
+        status: 'True',
+        reason: code,
+        message,
+        lastTransitionTime: '2026-01-31T12:00:00Z',
+      })),
+    }
+    const place = { ...metadata, name: `speaker-${node}`, namespace: 'metallb-system' }
+    return { apiVersion: 'metallb.io/v1beta1', kind: 'ConfigurationState', metadata: place, status }
+  }
+  const node = { apiVersion: 'v1', kind: 'Node', metadata: { ...metadata, name: 'a', namespace: '' } }
+  api.apply(pool('a', ['192.0.2.0/24']), web, node)
+  const { controller, told } = await lead(api)
+  told.why = null
+  api.apply(stateOf('a', 'noPeer no peer for <service> at <address>'), stateOf('nowhere', 'notOwner made up'))
+  await until(() => conditionIn(api)?.message === 'no peer for default/web at 192.0.2.0')
+  assert.equal(conditionIn(api)?.reason, 'noPeer')
   await controller.stop()
 })

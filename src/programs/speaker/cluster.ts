@@ -148,6 +148,7 @@ function openReports(parts: Reported, { kube, flags, ...place }: Told): Reports 
     ring: () => view.members(),
     reportsBgp: (service) => view.reportsBgp(service),
     otherSender: (service) => view.otherSender(service),
+    whySilent: view.whySilent,
     reachable: () => kube.answers(),
     decided: () => speaker.settled(),
     peers: routing.readings,

@@ -38,6 +38,7 @@ const VIEW: SpeakerView = {
   reportsBgp: () => false,
   otherSender: () => null,
   duties: () => [],
+  whySilent: () => null,
   members: () => new Set(['iris2', 'iris1']),
   conflicts: { active: () => [CONFLICT], counts: () => [['192.0.2.1', 4]] },
   counters: () => ({

@@ -1,9 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
+
+import { withCure } from '../../advice/cures.ts'
+import { silenceText } from '../../advice/silence-report.ts'
 import type { Responder } from '../../l2/responder.ts'
 import type { Duty } from '../../plan/asker.ts'
 import { electL2 } from '../../plan/l2.ts'
 import type { reportsBgp } from '../../plan/reporter.ts'
-import type { World } from '../../plan/world.ts'
+import { silenceToTell, type Teller, tellsOf } from '../../plan/unannounced.ts'
+import type { Site, World } from '../../plan/world.ts'
 import type { Configuration } from '../daemon/configuration.ts'
 import type { Catalog } from './catalog.ts'
 import type { Protocol, Words } from './decisions.ts'
@@ -32,6 +36,8 @@ export type SpeakerView = Readonly<{
   otherSender(service: string): string | null
   /** The addresses of the Service for which this node asks the link. Costs two elections. */
   duties(service: string): readonly Duty[]
+  /** The sentence for the leader, if no node announces the Service and this speaker is the one to tell. */
+  whySilent(service: string, links: Omit<Teller, keyof Site>): string | null
   counters(): ReturnType<Responder['counters']>
   conflicts: ConflictReadings
 }>
@@ -56,4 +62,12 @@ export function ask<Answer>(
 ): Answer | null {
   const known = catalog.get(key)
   return known && world ? question(known.service, known.endpoints, { world, node }) : null
+}
+
+/** The question of `SpeakerView.whySilent`. */
+export function silenceWith(links: Omit<Teller, keyof Site>): Question<string | null> {
+  return (service, endpoints, site) => {
+    const why = tellsOf(service.key, site) ? silenceToTell(service, endpoints, { ...site, ...links }) : null
+    return why && silenceText(withCure(why), service)
+  }
 }

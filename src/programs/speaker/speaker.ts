@@ -35,7 +35,7 @@ import { Planner, type Plans } from './planner.ts'
 import type { Membership } from './ring/membership.ts'
 import { type RingView, weakenedSince } from './ring/ring-view.ts'
 import type { Routing } from './routers/routing.ts'
-import { ask, leadersIn, type SpeakerView } from './speaker-view.ts'
+import { ask, leadersIn, type SpeakerView, silenceWith } from './speaker-view.ts'
 
 export type SpeakerOptions = Readonly<{
   source: ObjectSource
@@ -224,6 +224,7 @@ export class Speaker {
       reportsBgp: (key) => ask(key, reportsBgp, around()) ?? false,
       otherSender: (key) => ask(key, otherSender, around()),
       duties: (key) => ask(key, dutiesOf, around()) ?? [],
+      whySilent: (key, links) => ask(key, silenceWith(links), around()),
       counters: () => this.#options.responder.counters(),
       conflicts: this.#options.conflicts ?? NO_CONFLICTS,
     }

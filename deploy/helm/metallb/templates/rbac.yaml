@@ -129,7 +129,7 @@ rules:
     resources: [namespaces]
     resourceNames: [{{ .Release.Namespace }}]
     verbs: [get]
-  # Its presence shows that a speaker also reports what it announces.
+  # What speakers find wrong, and why nobody announces a Service.
   - apiGroups: [metallb.io]
     resources: [configurationstates]
     verbs: [list, create]
@@ -145,7 +145,7 @@ rules:
     verbs: [get]
   # The own Pod owns the objects that a process writes. If the Pod's name is not set, as in old manifests, a speaker
   # looks for the Pod on its node. Speakers list their Pods for the member list. The controller lists them when nobody
-  # seems to announce a Service, because old speakers announce without reporting it.
+  # seems to announce a Service, to see whether a speaker runs.
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list]

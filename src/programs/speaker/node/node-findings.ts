@@ -11,7 +11,6 @@ import type { L2Advertisement } from '../../../model/advertisement.ts'
 import type { Model } from '../../../model/model.ts'
 import { isInNetwork, type Pool } from '../../../model/pool.ts'
 import { list } from '../../../model/wording.ts'
-import { missingInterface } from '../../daemon/missing-interface.ts'
 import { onLink } from '../routers/own-side.ts'
 
 /** Another speaker of the ring. */
@@ -161,7 +160,8 @@ function interfaceMissing({ node, model, links }: NodeScene): NodeFlaw | null {
   const there = links.filter(answersArp).map(({ name }) => name)
   const names = idle.map(({ name }) => name)
   const interfaces = [...new Set(idle.flatMap((ad) => ad.interfaces))]
-  return { message: missingInterface({ ads: names, interfaces, there }) }
+  const message = `L2Advertisement ${list(names)} is only for interface ${list(interfaces)}, which this node lacks; it has ${list(there) || 'none'}`
+  return { message }
 }
 
 /** The interfaces by which clients would reach a pool, if none of them has a carrier. */

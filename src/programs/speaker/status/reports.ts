@@ -6,6 +6,8 @@
  */
 
 import type { Finding } from '../../../advice/finding.ts'
+import { pagedFindings } from '../../../advice/paged-conditions.ts'
+import { UNANNOUNCED } from '../../../advice/silence-report.ts'
 import type { KubeApi } from '../../../kube/api.ts'
 import {
   BGP_SESSION_STATES,
@@ -24,10 +26,12 @@ import type { Links } from '../../../lib/net.ts'
 import type { EventWrite, ObjectSource } from '../../../lib/object.ts'
 import type { Problem } from '../../../lib/problem.ts'
 import type { Surrounding } from '../../../model/network.ts'
+import { namesOf } from '../../../model/wording.ts'
 import { Writer } from '../../daemon/writer.ts'
 import type { SpeakerObserver } from '../planned.ts'
 import type { PeerReadings } from '../routers/peers-readings.ts'
 import type { SessionNews } from '../routers/routing.ts'
+import type { SpeakerView } from '../speaker-view.ts'
 import { AnnouncementReports } from './announcement-reports.ts'
 import { ConfigurationState } from './configuration-state.ts'
 import { Pace } from './pace.ts'
@@ -39,6 +43,7 @@ import { SessionEvents } from './session-events.ts'
 import { sessionStates } from './session-state.ts'
 import { openSessionStateApi } from './session-state-api.ts'
 import { SessionStates } from './session-states.ts'
+import { Silences } from './silences.ts'
 import { BGP_STATUS, type BgpAnswer, L2_STATUS, type L2Answer } from './status-forms.ts'
 
 export type ReportsOptions = Readonly<{
@@ -53,6 +58,7 @@ export type ReportsOptions = Readonly<{
   reportsBgp(service: string): boolean
   /** Another node that certainly sends the routes of the Service to a router; null if none is known. */
   otherSender(service: string): string | null
+  whySilent: SpeakerView['whySilent']
   /** Resolves when the API server answers. Reports wait for that instead of trying to reach it. */
   reachable(): Promise<void>
   /** Resolves when everything is decided. To write it, and to make others read it, is less urgent. */
@@ -77,6 +83,7 @@ export class Reports {
   readonly #sampling: Sampling<BgpAnswer>
   readonly #sessions: SessionEvents
   readonly #sessionStates: SessionStates
+  readonly #silences: Silences
   readonly #state: ConfigurationState
   readonly #own: ObjectSource
   readonly #node: string
@@ -138,11 +145,18 @@ export class Reports {
       event: (event) => this.#writer.event(event),
       uidOf: (peer) => options.uidOfPeer?.(peer),
     })
+    const local = ofLinks(options, (links) => new Set(links.keys()))
+    const answering = ofLinks(options, (links) => namesOf(links.values().filter(answersArp)).toSorted())
+    this.#silences = new Silences({
+      clock,
+      whySilent: (service) => options.whySilent(service, { interfaces: local(), cards: answering() }),
+      tell: (sentences) => this.#state.found(pagedFindings(UNANNOUNCED, sentences), UNANNOUNCED),
+    })
     this.#announcements = new AnnouncementReports({
       clock,
       node,
-      localInterfaces: localInterfaces(options),
-      answeringInterfaces: () => answeringInterfaces(options),
+      localInterfaces: local,
+      answeringInterfaces: answering,
       reportsBgp,
       otherSender: (service) => options.otherSender(service),
       event: (event) => this.#writer.event(event),
@@ -151,7 +165,10 @@ export class Reports {
     })
     options.links.onChange(() => this.#announcements.interfacesChanged())
     this.observer = {
-      planned: (planned) => this.#announcements.planned(planned),
+      planned: (planned) => {
+        this.#announcements.planned(planned)
+        this.#silences.planned(planned.key)
+      },
       problems: (problems) => {
         this.#state.report(problems)
         this.#tellOfLabels(problems, node)
@@ -257,6 +274,7 @@ export class Reports {
   async stop(): Promise<void> {
     this.#announcements.close()
     this.#sampling.close()
+    this.#silences.close()
     this.#answers.close()
     this.#routed.close()
     this.#sessions.close()
@@ -280,18 +298,14 @@ function paced(api: KubeApi, pace: Pace): KubeApi {
 }
 
 /** Computed again only for another list of links, since it is needed for each Service. */
-function localInterfaces({ links, excludeInterfaces }: ReportsOptions): () => ReadonlySet<string> {
-  let from: unknown = null
-  let names: ReadonlySet<string> = new Set()
+function ofLinks<T>(
+  { links, excludeInterfaces }: ReportsOptions,
+  read: (local: ReturnType<typeof localLinks>) => T,
+): () => T {
+  let last: Readonly<{ list: unknown; value: T }> | undefined
   return () => {
     const list = links.list()
-    if (list !== from) names = new Set(localLinks(list, excludeInterfaces).keys())
-    from = list
-    return names
+    if (last?.list !== list) last = { list, value: read(localLinks(list, excludeInterfaces)) }
+    return last.value
   }
-}
-
-function answeringInterfaces({ links, excludeInterfaces }: ReportsOptions): readonly string[] {
-  const local = [...localLinks(links.list(), excludeInterfaces).values()]
-  return local.filter(answersArp).map(({ name }) => name)
 }
