@@ -18,14 +18,15 @@ test('the controller reads what a speaker has written', () => {
     ['2001:db8::', DARK],
     ['192.0.2.2', { code: 'otherNodeAnswers', sentence: 'c' }],
   ])
-  const report = { progress, flaws, proxies: 'a router' }
+  const report = { progress, flaws, checked: new Map([['192.0.2.3', 'a answers']]), proxies: 'a router' }
   assert.deepEqual(readLookReport(stateOf(report)), report)
 })
 
 test('thousands of flaws fit into a condition', () => {
   const ips = Array.from({ length: 5000 }, (_, at) => `2001:1db8:ffff:ffff:ffff:ffff:ffff:${1000 + at}`)
   const flaws = new Map(ips.map((ip, at) => [ip, { ...DARK, sentence: String(at % 20).repeat(900) }]))
-  for (const { message } of findingsOf({ progress, flaws, proxies: '' })) assert.ok(message.length <= 32_768)
+  for (const { message } of findingsOf({ progress, flaws, checked: new Map(), proxies: '' }))
+    assert.ok(message.length <= 32_768)
 })
 
 test('a speaker that has nothing to ask for writes nothing', () => {

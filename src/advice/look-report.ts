@@ -5,11 +5,14 @@
  *
  *   metallb.io/secondLook    12 seen, 1 wrong, 3 not checked yet, 0 not checked from outside
  *   metallb.io/addressDark   192.0.2.1, 192.0.2.7: SENTENCE       a line for each sentence
+ *   metallb.io/checked       192.0.2.2, 192.0.2.3: node-1 answers
  */
+import { fromPages } from '../lib/named-lines.ts'
 import { conditionOf } from '../lib/object.ts'
 import { textAt } from '../lib/unchecked.ts'
 import type { Finding } from './finding.ts'
 import { CONDITION_PREFIX, NODE_CODES, type NodeCode } from './node-codes.ts'
+import { pagedFindings, pagesIn } from './paged-conditions.ts'
 
 /** What can be wrong with one address, the worst first. */
 export const FLAW_CODES = ['otherNodeAnswers', 'addressDark', 'addressConflict'] as const satisfies readonly NodeCode[]
@@ -20,9 +23,22 @@ export type AddressFlaw = Readonly<{ code: (typeof FLAW_CODES)[number]; sentence
 /** Numbers of addresses. `inside`: only the owner has asked, or the asker does not hear the owner's node. */
 export type LookProgress = Readonly<Record<'seen' | 'wrong' | 'unchecked' | 'inside', number>>
 
-/** `flaws`: by address. `proxies`: a sentence about machines that answer for many addresses; '' if there are none. */
-export type LookReport = Readonly<{ progress: LookProgress; flaws: ReadonlyMap<string, AddressFlaw>; proxies: string }>
+export type LookReport = Readonly<{
+  progress: LookProgress
+  /** By address. */
+  flaws: ReadonlyMap<string, AddressFlaw>
+  /** By address without a flaw: its `checkText`. */
+  checked: ReadonlyMap<string, string>
+  /** A sentence about machines that answer for many addresses; '' if there are none. */
+  proxies: string
+}>
 
+/** The result for an address and its owner. When the address moves, the result no longer fits. */
+export function checkText(result: 'seen' | 'inside', owner: string): string {
+  return result === 'seen' ? `${owner} answers` : `${owner} is not checked from outside`
+}
+
+const CHECKED = 'checked'
 const PROGRESS = 'secondLook'
 const PROGRESS_TEXT = /^(\d{1,7}) seen, (\d{1,7}) wrong, (\d{1,7}) not checked yet, (\d{1,7}) not checked from outside$/
 /** These keep a message below the 32,768 characters of a condition. */
@@ -36,7 +52,7 @@ function progressText({ seen, wrong, unchecked, inside }: LookProgress): string 
 }
 
 /** The conditions for a report. A speaker that has nothing to ask for has none. */
-export function findingsOf({ progress, flaws, proxies }: LookReport): readonly Finding[] {
+export function findingsOf({ progress, flaws, checked, proxies }: LookReport): readonly Finding[] {
   const wrong = FLAW_CODES.map((code) => {
     const own = [...flaws].filter(([, flaw]) => flaw.code === code).toSorted(([a], [b]) => (a < b ? -1 : 1))
     const groups = [...Map.groupBy(own.slice(0, MOST_ADDRESSES), ([, { sentence }]) => sentence)].slice(0, MOST_LINES)
@@ -49,7 +65,10 @@ export function findingsOf({ progress, flaws, proxies }: LookReport): readonly F
     { code: 'proxyArp', severity: NODE_CODES.proxyArp, message: proxies },
     { code: PROGRESS, severity: 'warning', message: hasDuties ? progressText(progress) : '' },
   ] as const
-  return all.flatMap((one) => (one.message === '' ? [] : [{ ...one, fix: '' }]))
+  return [
+    ...all.flatMap((one) => (one.message === '' ? [] : [{ ...one, fix: '' }])),
+    ...pagedFindings(CHECKED, checked),
+  ]
 }
 
 /** The report in a ConfigurationState, which may come from a node in wrong hands. What cannot be read is left out. */
@@ -65,5 +84,5 @@ export function readLookReport(state: unknown): LookReport {
     }
   }
   const proxies = messageOf('proxyArp').slice(0, LONGEST_SENTENCE)
-  return { progress: { seen, wrong, unchecked, inside }, flaws, proxies }
+  return { progress: { seen, wrong, unchecked, inside }, flaws, checked: fromPages(pagesIn(state, CHECKED)), proxies }
 }

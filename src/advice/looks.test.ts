@@ -11,9 +11,14 @@ const rowOf = (ip: string, state: ServiceState = 'announced'): ServiceRow => {
 }
 
 function reportsOf(...codes: readonly AddressFlaw['code'][]): LookReports {
+  const checked = new Map([
+    ['::2', 'a answers'],
+    ['::3', 'a is not checked from outside'],
+    ['::4', 'b answers'],
+  ])
   const progress = { seen: 5, wrong: 1, unchecked: 0, inside: 1 }
   return new Map(
-    codes.map((code) => [code, { progress, flaws: new Map([['::1', { code, sentence: '' }]]), proxies: '' }]),
+    codes.map((code) => [code, { progress, checked, flaws: new Map([['::1', { code, sentence: '' }]]), proxies: '' }]),
   )
 }
 
@@ -31,10 +36,12 @@ for (const [name, reports, row, expected] of CASES) {
   })
 }
 
-test('old numbers of speakers never count more addresses than there are', () => {
-  const summary = lookSummary(
-    reportsOf('addressDark'),
-    ['::1', '::2', '::3'].map((ip) => rowOf(ip)),
+test('an address is seen only if its present owner was heard', () => {
+  const reports = reportsOf('addressDark')
+  const rows = ['::1', '::2', '::3', '::4', '::5'].map((ip) => rowOf(ip)).map(heardIn(reports))
+  assert.deepEqual(
+    rows.map(({ check }) => check),
+    [undefined, 'seen', 'inside', 'unchecked', 'unchecked'],
   )
-  assert.deepEqual(summary, { seen: 1, wrong: 1, inside: 1, unchecked: 0, warnings: [] })
+  assert.deepEqual(lookSummary(reports, rows), { seen: 1, wrong: 1, inside: 1, unchecked: 2, warnings: [] })
 })

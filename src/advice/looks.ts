@@ -2,7 +2,7 @@
 /** Joins what the speakers have heard on the links with what the controller's books say about Services. */
 import { textAt } from '../lib/unchecked.ts'
 import type { Model } from '../model/model.ts'
-import { type AddressFlaw, FLAW_CODES, type LookReport, readLookReport } from './look-report.ts'
+import { type AddressFlaw, checkText, FLAW_CODES, type LookReport, readLookReport } from './look-report.ts'
 import type { LookSummary, ServiceRow } from './status-document.ts'
 
 /** By node. */
@@ -27,16 +27,31 @@ export function liveReports(
   return new Map([...(reports ?? [])].filter(([node]) => isLive(node)))
 }
 
-/** Returns a function that gives a Service the trouble that was heard for one of its addresses, unless it has its own. */
+/**
+ * Returns a function that gives a Service the trouble that was heard for one of its addresses, unless it has its own. A
+ * Service on Layer 2 without trouble gets the result of the check.
+ */
 export function heardIn(reports: LookReports): (row: ServiceRow) => ServiceRow {
   const flaws = new Map<string, AddressFlaw>()
   for (const report of reports.values()) {
     for (const [ip, flaw] of report.flaws) if (rank(flaw) < rank(flaws.get(ip))) flaws.set(ip, flaw)
   }
+  const results = new Set(
+    [...reports.values()].flatMap(({ checked }) => [...checked].map(([ip, text]) => `${ip} ${text}`)),
+  )
+  const checkOf = ({ addresses, announcers }: ServiceRow): Pick<ServiceRow, 'check'> => {
+    const owner = announcers?.find(({ protocol }) => protocol === 'layer2')?.node
+    if (owner === undefined) return {}
+    const all = addresses.map((ip) => {
+      return (['seen', 'inside'] as const).find((result) => results.has(`${ip} ${checkText(result, owner)}`))
+    })
+    return { check: all.includes(undefined) ? 'unchecked' : all.includes('inside') ? 'inside' : 'seen' }
+  }
   return (row) => {
     const ip = row.addresses.find((one) => flaws.has(one))
     const flaw = flaws.get(ip ?? '')
-    if (!flaw || (row.state !== 'announced' && row.state !== 'assigned' && row.state !== 'refused')) return row
+    if (!flaw) return { ...row, ...checkOf(row) }
+    if (row.state !== 'announced' && row.state !== 'assigned' && row.state !== 'refused') return row
     const state = flaw.code === 'addressDark' ? 'silent' : 'disputed'
     return { ...row, state, code: flaw.code, message: `${ip}: ${flaw.sentence}`, since: null }
   }
@@ -46,17 +61,14 @@ function rank(flaw: AddressFlaw | undefined): number {
   return flaw ? FLAW_CODES.indexOf(flaw.code) : FLAW_CODES.length
 }
 
-/** How far the speakers have come; null if no address is announced on Layer 2. */
+/** How far the speakers have come, by the results of `heardIn`; null if no address is announced on Layer 2. */
 export function lookSummary(reports: LookReports, services: readonly ServiceRow[]): LookSummary | null {
   const onLayer2 = services.filter(({ announcers }) => announcers?.some(({ protocol }) => protocol === 'layer2'))
-  const ips = new Set(onLayer2.flatMap(({ addresses }) => addresses))
-  if (ips.size === 0) return null
+  const checks = new Map(onLayer2.flatMap(({ addresses, check }) => addresses.map((ip) => [ip, check] as const)))
+  if (checks.size === 0) return null
+  const counts = { seen: 0, wrong: 0, inside: 0, unchecked: 0 }
+  for (const check of checks.values()) counts[check ?? 'wrong']++
   const all = [...reports.values()]
-  const wrong = new Set(all.flatMap(({ flaws }) => [...flaws.keys()])).intersection(ips).size
-  // The numbers are up to five minutes old, and Services may have gone since.
-  const sum = (of: 'seen' | 'inside') => all.reduce((count, { progress }) => count + progress[of], 0)
-  const inside = Math.min(sum('inside'), ips.size - wrong)
-  const seen = Math.min(sum('seen'), ips.size - wrong - inside)
   const warnings = [...new Set(all.map(({ proxies }) => proxies))].filter((sentence) => sentence !== '')
-  return { seen, wrong, inside, unchecked: ips.size - wrong - inside - seen, warnings }
+  return { ...counts, warnings }
 }

@@ -60,9 +60,16 @@ export type LookSummary = Readonly<{
   warnings: readonly string[]
 }>
 
+/** The results of the second look in words. */
+export const CHECK_WORDS = {
+  seen: 'seen from outside',
+  unchecked: 'not checked yet',
+  inside: 'not checked from outside',
+} as const
+
 /** `3 seen from outside, 1 not checked yet`. */
 export function lookText({ seen, wrong, unchecked, inside }: LookSummary): string {
-  const parts = { 'seen from outside': seen, wrong, 'not checked yet': unchecked, 'not checked from outside': inside }
+  const parts = { [CHECK_WORDS.seen]: seen, wrong, [CHECK_WORDS.unchecked]: unchecked, [CHECK_WORDS.inside]: inside }
   return Object.entries(parts)
     .flatMap(([words, count]) => (count === 0 ? [] : `${count} ${words}`))
     .join(', ')
@@ -172,6 +179,8 @@ export type ServiceRow = Readonly<{
   since: string | null
   /** What keeps clients out, but may be intended; absent if nothing does. */
   remarks?: readonly string[]
+  /** On Layer 2: whether another node has heard the owner's answer (LookSummary). Absent if the answers are wrong. */
+  check?: 'seen' | 'unchecked' | 'inside'
   /** Who announces it. Empty: nobody. */
   announcers: readonly AnnouncedBy[] | null
 }>

@@ -58,9 +58,14 @@ function openPort(link: Link, etherType: number, answers: readonly Instruction[]
 
 /** Returns null if no frame is waiting, the queue is full, or the link is down. */
 function attempt(work: () => number): number | null {
+  // Each reading ends with an error, whose stack would cost more than the question.
+  const { stackTraceLimit } = Error
+  Error.stackTraceLimit = 0
   try {
     return work()
   } catch {
     return null
+  } finally {
+    Error.stackTraceLimit = stackTraceLimit
   }
 }

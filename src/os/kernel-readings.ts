@@ -22,6 +22,11 @@ export function isStrict(link: string): boolean {
   return Math.max(...['all', link].map((name) => Number(read(`${FILTERS}/${name}/rp_filter`)))) === STRICT
 }
 
+/** Whether ARP requests on the link are answered for the addresses of other links, too. kube-proxy's strictARP sets 1. */
+export function answersForOtherLinks(link: string): boolean {
+  return [0, 3].includes(Math.max(...['all', link].map((name) => Number(read(`${FILTERS}/${name}/arp_ignore`)))))
+}
+
 /** The link of the IPv4 default route; null if there is none. */
 export function defaultLink(): string | null {
   return defaultLinkIn(read(ROUTES))

@@ -173,7 +173,7 @@ function whyExcluded(
 }
 
 /** Nodes would send the routes of the Service, but have none of these sessions. */
-function noSession({ key }: Pick<Service, 'key'>, sessions: readonly SessionDown[]): Unannounced {
+export function noSession({ key }: Pick<Service, 'key'>, sessions: readonly SessionDown[]): Unannounced {
   const nodes = Map.groupBy(sessions, ({ peer, why }) => `BGPPeer ${peer}${why === '' ? '' : `: ${why}`}`)
   const clauses = [...nodes].map(([what, some]) => {
     const names = some.map(({ node }) => node).toSorted()

@@ -4,15 +4,18 @@
  * this file in namespaces.
  */
 import assert from 'node:assert/strict'
-import { execFile } from 'node:child_process'
+import { execFile, execFileSync } from 'node:child_process'
 import { dirname } from 'node:path'
 import { after, before, test } from 'node:test'
-import { observedAll } from '../../lab/cluster/observe.ts'
+import type { Manifest } from '../../lab/cluster/api-client.ts'
+import { apply } from '../../lab/cluster/apply.ts'
+import { endpointSlice, metallb } from '../../lab/cluster/objects.ts'
+import { observed, observedAll } from '../../lab/cluster/observe.ts'
 import { type ClusterProgram, LAUNCHER } from '../../lab/cluster/program.ts'
 import { run } from '../../lab/command.ts'
 import { until } from '../../lab/wait.ts'
-import { startLeader } from './controller-stage.ts'
-import { NODES, RingScene } from './speaker-ring-scene.ts'
+import { conditionOf, SERVICES, startLeader } from './controller-stage.ts'
+import { NODES, type NodeName, RingScene } from './speaker-ring-scene.ts'
 
 /** On a busy machine. */
 const SAID_MS = 40_000
@@ -60,6 +63,27 @@ test('a silent machine has the address of a Service: no command says that all is
   assert.equal(await says(new RegExp(`default/web ${address} disputed ${sentence}.* LAYER 2 1 wrong`), 'status'), 1)
   assert.equal(await says(new RegExp(sentence), 'explain', 'service', 'default/web'), 1)
   assert.equal(await says(new RegExp(`✗ no speaker hears wrong answers .*${sentence}`), 'doctor'), 1)
+  const asked = (node: NodeName) =>
+    execFileSync(LAUNCHER, ['who-has', address, '--run-dir', scene.runDirectory(node)], { encoding: 'utf8' })
+  assert.equal(asked('node-1'), '{"instead":"node-2"}\n', 'the owner does not hear its own answer')
+  const now = `node-2:? has asked on interface eth0 ✓ node-1:? answers ✗ ${scene.client.plan.mac}:? answers, and is no Node`
+  await says(new RegExp(now), 'explain', 'address', address, `--heard=${asked('node-2')}`)
   await scene.client.run(['ip', 'address', 'del', `${address}/32`, 'dev', 'lo'])
   await says(/SERVICES 1 announced LAYER 2 1 seen from outside/, 'status')
+  await says(/announced by node-1, seen from outside/, 'explain', 'service', 'default/web')
+})
+
+test('no node has the interface: the Service names the true reason within 15 s, while other objects change all the time', async () => {
+  const { client } = scene.server
+  const sinceMs = performance.now()
+  await apply(client, [metallb('L2Advertisement', 'lan', { interfaces: ['enp0s3'] })])
+  const churn = setInterval(() => void apply(client, [endpointSlice('web', [NODES[Date.now() % 2] ?? ''])]), 700)
+  try {
+    const isTold = (web?: Manifest) => conditionOf(web, 'Announced') === 'False announceFailed'
+    const web = await observed(client, { path: SERVICES, name: 'web' }, isTold, 'web says why')
+    assert.ok(performance.now() - sinceMs < 15_000)
+    assert.match(JSON.stringify(web?.['status']), /has interface enp0s3, .*; node-\d has eth0; correct spec.interfaces/)
+  } finally {
+    clearInterval(churn)
+  }
 })

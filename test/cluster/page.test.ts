@@ -17,8 +17,8 @@ import { type ApiServer, startApiServer } from '../../lab/cluster/api-server.ts'
 import { service } from '../../lab/cluster/objects.ts'
 import { type ClusterProgram, LAUNCHER } from '../../lab/cluster/program.ts'
 import { buildPage } from '../../tools/page.ts'
-import { HOME, startController } from './controller-stage.ts'
-import { configure, HOSTILE, serve } from './page-scene.ts'
+import { addressOf, HOME, startController } from './controller-stage.ts'
+import { configure, HOSTILE, reports, serve } from './page-scene.ts'
 
 const PORT = 17_480
 const URL_OF_PAGE = `http://127.0.0.1:${PORT}/`
@@ -98,6 +98,18 @@ test('one cause is said once, with its Services, and a missing speaker with the 
   assert.equal(words.split('pool edge is full').length, 2)
   assert.match(words, /worker-2; BGPPeer tor-b\s+the session with router is down: .*a firewall, or another password/)
   await page.screenshot({ path: join(PICTURES, 'findings.png') })
+  await page.close()
+})
+
+test('the page says what the second look has seen, and that the ring is torn', async () => {
+  const relayed = 'worker-1 and worker-2 reach each other only through worker-3: open port 7946'
+  const checked = `${String(await addressOf(server, 'web'))}: worker-1 answers`
+  await reports(server.client, 'worker-2', { speakerRelayed: relayed, checked })
+  const page = await opened(URL_OF_PAGE)
+  await page.locator('#answer li', { hasText: `${relayed} (speakerRelayed)` }).waitFor()
+  await page.locator('#answer li', { hasText: '1 seen from outside, 3 not checked yet' }).waitFor()
+  await page.locator('#service-list a.fine', { hasText: 'default/web' }).waitFor()
+  await page.locator('#service-list a.quiet', { hasText: /default\/api.*worker-2, not checked yet/ }).waitFor()
   await page.close()
 })
 

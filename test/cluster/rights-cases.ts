@@ -146,7 +146,9 @@ async function refuseAndServe(): Promise<void> {
 
 async function scrape(): Promise<void> {
   await apply(client, [service('shared', {}, { annotations: { 'fleet.metallb.io/rank': '0' } })])
-  const rules = [{ nonResourceURLs: ['/metrics', '/api/v1/status', '/api/v1/doctor'], verbs: ['get'] }]
+  const rules = [
+    { nonResourceURLs: ['/metrics', '/api/v1/status', '/api/v1/doctor', '/api/v1/explain'], verbs: ['get'] },
+  ]
   await apply(client, [
     { apiVersion: 'rbac.authorization.k8s.io/v1', kind: 'ClusterRole', metadata: { name: 'scraper' }, rules },
     {
@@ -160,6 +162,7 @@ async function scrape(): Promise<void> {
   for (const port of [CONTROLLER_PORT, SPEAKER_PORT]) assert.equal(await statusAt(port, '/metrics'), 200)
   assert.equal(await statusAt(CONTROLLER_PORT, '/api/v1/status'), 200)
   assert.equal(await statusAt(CONTROLLER_PORT, '/api/v1/doctor'), 200)
+  assert.equal(await statusAt(CONTROLLER_PORT, '/api/v1/explain?kind=service&name=default/web'), 200)
 }
 
 async function statusAt(port: number, path: string): Promise<number> {

@@ -239,7 +239,7 @@ test('the only node that can announce it dies: the Service is said to be silent,
     await observed(client, place, (object) => announced(object) === words, `quiet is ${words}`)
   }
   await client.patchStatus(node, { conditions: [{ type: 'Ready', status: 'Unknown', reason: 'NodeStatusUnknown' }] })
-  await becomes('False nodeLabeledExcludeBalancers')
+  await becomes('False speakerSilent') // the other node has no speaker
   await client.patchStatus(node, { conditions })
   await becomes('True Announced')
   await client.delete({ ...node, metadata: { name: 'spare' } })

@@ -11,18 +11,19 @@ const nodes = ['node-1', 'node-2']
 const ownedBy = (node: string) =>
   someAddresses(60).filter((ip) => rankingOf({ candidates: nodes, ads: [], ip })[0] === node)
 
-test('a silent machine, a filter on the switch and a router with proxy ARP are told apart', async () => {
-  const [taken = '', dark = '', healthy = ''] = ownedBy('node-1')
+test('a silent machine, a filter on the switch, kube-proxy without strictARP and a router with proxy ARP are told apart', async () => {
+  const [taken = '', dark = '', healthy = '', bound = ''] = ownedBy('node-1')
   const proxied = ownedBy('node-2').slice(0, 4)
-  const scene = await buildLookScene({ nodes, addresses: [healthy, taken, dark, ...proxied] })
+  const scene = await buildLookScene({ nodes, addresses: [healthy, taken, dark, bound, ...proxied] })
   await giveAddresses(scene, 'visitor', [taken])
+  await giveAddresses(scene, 'node-2', [bound]) // as kube-proxy does in IPVS mode
   // The proxy ARP of Linux ignores questions without a sender address. With local routes it answers as other routers do.
   await scene.host('client').run(['ip', '-batch', '-'], proxied.map((ip) => `route add local ${ip} dev lo`).join('\n'))
   const filter = `chain in { type filter hook ingress device node-1 priority 0; arp saddr ip ${dark} drop; }`
   await run(['nft', '-f', '-'], `table netdev switch { ${filter}; }`)
   await scene.startAll()
   await scene.speaker('node-1').said('"event":"proxyArp"', SAID_MS)
-  for (const event of ['addressConflict', 'addressDark'])
+  for (const event of ['addressConflict', 'addressDark', 'otherNodeAnswers'])
     await scene.speaker('node-2').said(`"event":"${event}"`, SAID_MS)
   assert.match(warningsOf(scene, 'node-1').join('\n'), new RegExp(`^proxyArp station ${scene.macOf('client')} [^\n]+$`))
   assert.deepEqual(
@@ -30,6 +31,7 @@ test('a silent machine, a filter on the switch and a router with proxy ARP are t
     [
       `addressConflict ${taken}: station ${scene.macOf('visitor')} answers for the address on interface eth0 of node-2`,
       `addressDark ${dark}: node-1 should answer, but node-2 hears only the node's own address on interface eth0`,
+      `otherNodeAnswers ${bound}: node-1 answers, and node-2 answers, too: its kernel does`,
     ],
   )
   const learnt = await scene.host('visitor').run(['ip', '-4', 'neighbour'])

@@ -136,3 +136,13 @@ test('a drain after which no cluster serves has not moved anything', () => {
   const { status, stdout } = run('sh', ['fleet', 'drain', 'a'], forged)
   assert.deepEqual([status, stdout], [1, 'lost   d/a: no cluster serves\n'])
 })
+
+test('explain address: a speaker asks the network, or the one that it names, and the controller gets the answers', () => {
+  const { asked, status } = run('sh', ['explain', 'address', '192.0.2.1'], {
+    'get pods': 'speaker-1 n1\\nspeaker-2 n2\\nspeaker-3 n3\\n',
+    'speaker-1 .*who-has': '{"instead":"n3"}\\n',
+    'speaker-3 .*who-has': '{"node":"n3"}\\n',
+  })
+  assert.deepEqual([status, asked.match(/speaker-\d/g)], [0, ['speaker-1', 'speaker-3']])
+  assert.match(asked, /controller-1 .* explain address 192\.0\.2\.1 --heard=\{"node":"n3"\}\n$/)
+})

@@ -62,7 +62,7 @@ class Looking {
     const around = { membership, clock: this.cluster.clock, log: createLog('none') }
     const openPort = () => new SimAnswerPort((frame) => this.#answers(name, frame))
     const asking = openStations({ ...around, view: speaker.view, links, excludeInterfaces: [], openPort })
-    const look = openLook({ ...around, ...asking, speaker })
+    const look = openLook({ ...around, ...asking, speaker, links })
     look.listen({ report: (report) => this.reports.push(report), event: (event) => this.events.push(event) })
     this.looks.push(look)
   }
@@ -92,12 +92,22 @@ test('a healthy cluster: all is seen, at most five times a second, and only the 
   assert.ok(questions.every(({ atMs }, at) => atMs - (questions[at - 5]?.atMs ?? Number.NEGATIVE_INFINITY) >= 1000))
   assert.ok(questions.every(({ senderIp }) => senderIp === 0))
 
-  assert.ok(questions.length > 400 && questions.length < 200 + 2 * 40 * 5, 'each repeats up to 40 a minute')
+  assert.ok(questions.length > 800 && questions.length < 200 + 2 * 75 * 5, 'each repeats up to 75 a minute')
 
   const sinceMs = cluster.clock.monotonicMs()
   const [added = ''] = cluster.addServices(1)
   assert.ok(await cluster.until(() => questions.at(-1)?.ip === added, 60_000))
   assert.ok(cluster.clock.monotonicMs() - sinceMs < 6000, 'a new address does not wait for the round')
+})
+
+test('three speakers ask for 2,000 addresses in 7 minutes, and as fast again', async () => {
+  const { cluster, questions } = await Looking.of([{}, {}, {}], { services: 200 })
+  for (const round of ['first', 'second']) {
+    await cluster.advance(3000)
+    questions.length = 0
+    await cluster.advance(42_000) // a tenth
+    assert.ok(questions.length >= 200 && questions.length <= 211, `${round}: ${questions.length}`)
+  }
 })
 
 test('a drain, a leave and a crash are no errors', async () => {
@@ -203,4 +213,13 @@ test("MetalLB's speaker in the ring: its answers are seen, and so is an address 
   await looking.cluster.advance(20_000)
   assert.deepEqual(looking.progress, { seen: 11, wrong: 1 })
   assert.match(looking.said.join('\n'), /^addressDark \S+ node2 should answer, .* MetalLB's speaker runs there[^\n]+$/)
+})
+
+test("MetalLB's speaker answers on an interface where its Node is not heard: that is no proxy ARP", async () => {
+  const looking = await Looking.of([{}, {}], { services: 40, nodes: 3 })
+  const plain = await PlainMember.join(looking.cluster, 2)
+  looking.machines.set(STRANGER, (ip) => ip.startsWith('10.20.') && plain.answers(ip))
+  await looking.cluster.advance(60_000)
+  const theirs = looking.cluster.ips.filter((ip) => plain.answers(ip)).length
+  assert.deepEqual([looking.said, looking.progress], [[], { seen: 40 - theirs, inside: theirs }])
 })

@@ -102,9 +102,20 @@ const COMMANDS: Programs = {
   explain: program({
     about: 'Says why something is as it is, and the smallest change that would help. Asks the controller here.',
     words: 'KIND [NAME]',
-    flags: { ...SCREEN_FLAGS, namespace: text({ help: 'that of the Service', initial: '', letter: 'n' }) },
+    flags: {
+      ...SCREEN_FLAGS,
+      namespace: text({ help: 'that of the Service', initial: '', letter: 'n' }),
+      heard: text({ help: 'for an address: what who-has has printed on a node', initial: '' }),
+    },
     notes: '\nKIND is service, address, pool, peer, node or code. As with kubectl, svc/web -n shop works, too.\n',
     run: async ({ words, values }) => await (await import('./explain/main.ts')).main(words, values),
+  }),
+  'who-has': program({
+    about: 'Asks the network of this node who answers for an address, as JSON for explain. Asks the speaker here.',
+    words: 'ADDRESS',
+    flags: RUN_DIR,
+    run: async ({ words: [address = ''], values }) =>
+      await (await import('./explain/who-has.ts')).main(address, values['run-dir']),
   }),
   doctor: program({
     about: 'Looks for everything that is known to go wrong, and says what mends it. Asks the controller here.',

@@ -88,6 +88,8 @@ export type ControllerView = Readonly<{
   allocations: Allocations
   /** The addresses that something else than a Service has. */
   taken(): TakenAddresses
+  /** The addresses for which a speaker asks its link in vain. */
+  dark?(): ReadonlyMap<string, string>
 }>
 
 export class Controller {
@@ -102,6 +104,8 @@ export class Controller {
   readonly #announced: AnnouncedConditions | null
   /** By Service: why no node announces it. */
   readonly #silences: SpeakerLists
+  /** By address: that nobody answers on its link. */
+  readonly #dark: SpeakerLists
   #sourceProblems: readonly Problem[] = []
   #inbox: ObjectEvent[] = []
   /** Null while another controller leads. */
@@ -128,6 +132,7 @@ export class Controller {
       this.#configuration.model?.nodes.has(node) === true && this.#announced?.hears(node) === true
     const onChange = (key: string) => this.#announced?.changed(key)
     this.#silences = new SpeakerLists({ namespace, isLive, code: UNANNOUNCED, onChange })
+    this.#dark = new SpeakerLists({ namespace, isLive, code: 'addressDark' })
   }
 
   /** Resolves when all objects have been read and, unless on standby, all Services are decided on and written. */
@@ -196,6 +201,7 @@ export class Controller {
       configuration: this.#configuration,
       services: this.#services,
       allocations: this.#allocations,
+      dark: () => this.#dark.all(),
       taken: () => this.#networks.taken(this.#configuration.model?.nodes),
     }
   }
@@ -258,6 +264,7 @@ export class Controller {
     this.#statuses.take(event)
     this.#networks.take(event)
     this.#silences.take(event)
+    this.#dark.take(event)
     if (this.#configuration.apply(event)) return
     const change = this.#services.take(event)
     if (!change) return

@@ -4,6 +4,7 @@
  * people (questions/).
  */
 
+import { readLinkAnswers } from '../../advice/link-answers.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { jsonInteger } from '../../lib/json-integer.ts'
 import type { Fields } from '../../lib/unchecked.ts'
@@ -41,7 +42,10 @@ export function controllerDocuments(sources: ControllerDocumentSources): Documen
     history: () => history.document(),
     explain: (asked) => {
       const [kind, name] = [asked.get('kind') ?? '', asked.get('name') ?? '']
-      return explain(sources, { kind, name, nowMs: clock.wallMs() })
+      return explain(
+        { ...sources, heard: readLinkAnswers(asked.get('heard') ?? '') },
+        { kind, name, nowMs: clock.wallMs() },
+      )
     },
     moves: async () => ({ at: new Date(clock.wallMs()).toISOString(), version: VERSION, moves: await cluster.moves() }),
     status: async () => {

@@ -32,10 +32,11 @@ const GAUGES: readonly (readonly [string, string, Reading])[] = [
   ['metallb_ip_addresses_total', TOTAL_HELP, TOTAL],
 ]
 
-/** The reasons of the condition metallb.io/Announced that are trouble. */
-const REASONS = [...SILENCE_REASONS, ...UNANNOUNCED_REASONS].filter((reason) => !isIntended(reason))
+const DARK = 'addressDark'
+/** The reasons of the condition metallb.io/Announced that are trouble, and that nobody answers on the link. */
+const REASONS = [...SILENCE_REASONS, ...UNANNOUNCED_REASONS, DARK].filter((reason) => !isIntended(reason))
 
-type Counted = Readonly<{ services: Pick<ControllerView['services'], 'values' | 'get'> }>
+type Counted = Pick<ControllerView, 'dark'> & Readonly<{ services: Pick<ControllerView['services'], 'values' | 'get'> }>
 
 /** Registers which Services are in trouble, and how many no node announces. Only the leader knows, so others have no series. */
 export function registerServiceMetrics(metrics: Metrics, view: Pick<ControllerView, 'leads'> & Counted): void {
@@ -62,8 +63,9 @@ export function registerServiceMetrics(metrics: Metrics, view: Pick<ControllerVi
 
 type Trouble = Readonly<Record<'service' | 'condition' | 'reason', string>>
 
-/** The conditions of Services that are False, unless that is intended. */
-function* troubles({ services }: Counted): Generator<Trouble> {
+/** The conditions of Services that are False, unless that is intended. A dark address counts, whatever the books say. */
+function* troubles({ services, dark }: Counted): Generator<Trouble> {
+  const darkOnes = dark?.()
   for (const { service, held } of services.values()) {
     const { condition, announced } = held
     if (condition?.status === 'False') {
@@ -71,6 +73,8 @@ function* troubles({ services }: Counted): Generator<Trouble> {
     }
     if (announced?.status === 'False' && !isIntended(announced.reason)) {
       yield { service: service.key, condition: 'Announced', reason: announced.reason }
+    } else if (held.ips.some((ip) => darkOnes?.has(ip))) {
+      yield { service: service.key, condition: 'Announced', reason: DARK }
     }
   }
 }

@@ -156,11 +156,11 @@ test('the condition follows a change of the configuration', async () => {
   await controller.stop()
 })
 
-test('the leader copies what the speaker of a Node says, and nothing else', async () => {
+test('the leader copies what the speaker of a Node says; a dark address is only counted', async () => {
   const api = new MemoryObjects()
   const metadata = { labels: {}, annotations: {} }
-  const stateOf = (node: string, sentence: string): KubeObject => {
-    const pages = pagedFindings(UNANNOUNCED, [['default/web', sentence]])
+  const stateOf = (node: string, sentence: string, [topic, name] = [UNANNOUNCED, 'default/web']): KubeObject => {
+    const pages = pagedFindings(topic, [[name, sentence]])
     const status = {
       conditions: pages.map(({ code, message }) => ({
         type: `metallb.io/${code}`,
@@ -175,8 +175,11 @@ test('the leader copies what the speaker of a Node says, and nothing else', asyn
   }
   const node = { apiVersion: 'v1', kind: 'Node', metadata: { ...metadata, name: 'a', namespace: '' } }
   api.apply(pool('a', ['192.0.2.0/24']), web, node)
-  const { controller, told } = await lead(api)
+  const { controller, told, counted } = await lead(api)
   told.why = null
+  api.apply(stateOf('a', 'nobody answers', ['addressDark', '192.0.2.0']))
+  await until(() => counted()?.includes('metallb_services_unannounced{reason="addressDark"} 1') === true)
+  assert.equal(conditionIn(api), null, 'anybody on a link can suppress an answer')
   api.apply(stateOf('a', 'noPeer no peer for <service> at <address>'), stateOf('nowhere', 'notOwner made up'))
   await until(() => conditionIn(api)?.message === 'no peer for default/web at 192.0.2.0')
   assert.equal(conditionIn(api)?.reason, 'noPeer')

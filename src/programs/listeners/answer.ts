@@ -14,7 +14,7 @@ export type HttpAnswer = Readonly<{
 }>
 export type Respond = (request: IncomingMessage, path: string) => HttpAnswer | Promise<HttpAnswer>
 /** Carries out a request with another method than GET and HEAD; null if there is nothing to do for it. */
-export type Obey = (method: string, path: string) => HttpAnswer | null
+export type Obey = (method: string, path: string) => HttpAnswer | Promise<HttpAnswer> | null
 
 /** Characters that are made before the event loop gets its turn: some milliseconds of work. */
 const SLICE_LENGTH = 65_536

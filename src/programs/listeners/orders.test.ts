@@ -36,9 +36,9 @@ const CASES: readonly (readonly [string, string, string, number | null, readonly
   ['another path', 'POST', '/api/v1/peers', null, []],
 ]
 for (const [name, method, path, status, told] of CASES) {
-  test(`an order: ${name}`, () => {
+  test(`an order: ${name}`, async () => {
     const orders = recording()
-    assert.equal(obey(orders, method, path)?.status ?? null, status)
+    assert.equal((await obey(orders, method, path))?.status ?? null, status)
     assert.deepEqual(orders.told, told)
   })
 }

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Orders for a running program, which only its local socket accepts. There is one, which changes what is logged and
- * nothing that the network sees: POST starts it, DELETE ends it.
+ * Orders for a running program, which only its local socket accepts. One changes what is logged: POST starts it, DELETE
+ * ends it. The other one has a speaker ask its link for an address.
  */
+import { type Ip, parseIp } from '../../lib/ip.ts'
 import { type HttpAnswer, plain } from './answer.ts'
 
 export type Orders = Readonly<{
@@ -11,9 +12,12 @@ export type Orders = Readonly<{
    * these peers; empty if there is no such peer.
    */
   debugBgp(neighbour: string, on: boolean): readonly string[]
+  /** Asks the link who has the address. Resolves with the content of the answer; null if it takes too long. */
+  whoHas?(ip: Ip): Promise<object | null>
 }>
 
 const DEBUG_BGP = '/api/v1/debug/bgp/neighbor/'
+const WHO_HAS = '/api/v1/who-has/'
 const ON: ReadonlyMap<string, boolean> = new Map([
   ['POST', true],
   ['DELETE', false],
@@ -24,8 +28,15 @@ export function debugBgpRequest(neighbour: string, on: boolean): Readonly<{ meth
   return { method: on ? 'POST' : 'DELETE', path: DEBUG_BGP + encodeURIComponent(neighbour) }
 }
 
+/** The request for `whoHas`. */
+export function whoHasRequest(ip: string): Readonly<{ method: string; path: string }> {
+  return { method: 'POST', path: WHO_HAS + ip }
+}
+
 /** Carries out the order in a request that is not a GET; null if the request is no order. */
-export function obey(orders: Orders | null, method: string, path: string): HttpAnswer | null {
+export function obey(orders: Orders | null, method: string, path: string): HttpAnswer | Promise<HttpAnswer> | null {
+  const ip = method === 'POST' && path.startsWith(WHO_HAS) ? parseIp(path.slice(WHO_HAS.length)) : undefined
+  if (ip && orders?.whoHas) return orders.whoHas(ip).then(heardAnswer)
   const on = ON.get(method)
   if (on === undefined || orders === null || !path.startsWith(DEBUG_BGP)) return null
   const neighbour = decoded(path.slice(DEBUG_BGP.length))
@@ -44,4 +55,8 @@ function decoded(text: string): string {
   } catch {
     return ''
   }
+}
+
+function heardAnswer(heard: object | null): HttpAnswer {
+  return heard ? plain(200, JSON.stringify(heard)) : plain(503, 'its turn to ask has not come yet; try again')
 }

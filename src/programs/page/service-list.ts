@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import { isTrouble, type ServiceRow } from '../../advice/status-document.ts'
+import { CHECK_WORDS, isTrouble, type ServiceRow } from '../../advice/status-document.ts'
 import { type Child, element } from './elements.ts'
 import { linkTo } from './selection.ts'
 import { STATES } from './service-words.ts'
@@ -10,8 +10,9 @@ export function serviceList(rows: readonly ServiceRow[]): readonly Child[] {
 }
 
 function serviceLink(row: ServiceRow): Child {
-  const { service, state, addresses, announcers, code } = row
-  const { word, mark, tone } = STATES[state]
+  const { service, state, addresses, announcers, code, check } = row
+  const isUnseen = state === 'announced' && check !== undefined && check !== 'seen'
+  const { word, mark, tone } = isUnseen ? { ...STATES.assigned, word: CHECK_WORDS[check] } : STATES[state]
   const slash = service.indexOf('/') + 1
   const nodes = [...new Set(announcers?.map(({ node }) => node))]
   const who = nodes.length > 2 ? `${nodes.length} nodes` : nodes.join(', ')
@@ -30,7 +31,7 @@ function serviceLink(row: ServiceRow): Child {
     element(
       'span',
       { class: isBad ? 'why' : 'who' },
-      isBad ? `${word}${code === null ? '' : ` (${code})`}` : who || word,
+      isBad ? `${word}${code === null ? '' : ` (${code})`}` : isUnseen ? `${who}, ${word}` : who || word,
     ),
   )
 }

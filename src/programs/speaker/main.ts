@@ -10,6 +10,7 @@ import { registerClientMetrics } from '../daemon/client-metrics.ts'
 import { type DaemonBase, DEFAULT_NAMESPACE, openDaemon, runUntilStopped, type Startable } from '../daemon/daemon.ts'
 import { whenUsable } from '../daemon/usable-files.ts'
 import type { SpeakerFlags } from '../flags/daemon-flags.ts'
+import type { Orders } from '../listeners/orders.ts'
 import type { Reported, SpeakerEnvironment } from './cluster.ts'
 import { speakerDocuments } from './documents.ts'
 import { Conflicts } from './layer2/conflicts.ts'
@@ -17,6 +18,7 @@ import { readExcludedInterfaces } from './layer2/exclude-interfaces.ts'
 import { openResponder } from './layer2/open-responder.ts'
 import { openLook } from './look/open-look.ts'
 import { openStations } from './look/open-stations.ts'
+import { whoHas } from './look/who-has.ts'
 import { registerLookMetrics, registerRingMetrics, registerSpeakerMetrics } from './metrics.ts'
 import { openPermits } from './permits.ts'
 import { nodeDiscovery } from './ring/discovery.ts'
@@ -56,7 +58,9 @@ function show(parts: Reported, { api }: SpeakerEnvironment, { readiness, metrics
   readiness.ask('name', () => membership?.ring.absence ?? null)
   readiness.ask('sessions', () => routing.lack)
   const { view } = speaker
-  const { readings: peers, orders } = routing
+  const { readings: peers } = routing
+  const asking = () => ({ view, ring: membership?.view() ?? null, stations: parts.stations, clock })
+  const orders: Orders = { ...routing.orders, whoHas: (ip) => whoHas(ip, asking()) }
   registerSpeakerMetrics(metrics, view)
   if (membership) registerRingMetrics(metrics, view.node, membership.ring)
   registerLookMetrics(metrics, parts.look)
@@ -144,7 +148,7 @@ async function openParts(flags: SpeakerFlags, environment: Configured, log: Log)
     drainOnCordon,
   })
   const { stations, questions } = openStations({ ...common, view: speaker.view, membership })
-  const look = openLook({ speaker, membership, questions, stations, clock, log })
+  const look = openLook({ speaker, membership, questions, stations, links, clock, log })
   // The kernel knows the Nodes that the ring looks for, before anybody has asked for them.
   const isSought = (mac: string) => membership?.ring.absent().some((ip) => macOf(ip) === mac) ?? false
   conflicts.leaveUnsaid((mac) => stations.isNoStranger(mac) || isSought(mac))

@@ -7,7 +7,7 @@ import { type DocumentName, jsonPieces } from '../listeners/documents.ts'
 import { History } from '../listeners/history.ts'
 import { openRunDirectory } from '../listeners/run-directory.ts'
 import { speakerDocuments } from './documents.ts'
-import { registerRingMetrics, registerSpeakerMetrics } from './metrics.ts'
+import { registerLookMetrics, registerRingMetrics, registerSpeakerMetrics } from './metrics.ts'
 import { membersDocument } from './ring/members-document.ts'
 import type { PeerReadings } from './routers/peers-readings.ts'
 import type { SpeakerView } from './speaker-view.ts'
@@ -152,4 +152,24 @@ test('documents: state', () => {
     addresses: [{ ip: '192.0.2.1', sinceMs: 1_700_000_000_500, requests: 7, replies: 5, gratuitous: 10 }],
     conflicts: [CONFLICT],
   })
+})
+
+test('what the second look has heard: the numbers by result, and each address with trouble', () => {
+  const metrics = new Metrics()
+  const flaws = new Map([['192.0.2.1', { code: 'addressDark', sentence: '' } as const]])
+  const progress = { seen: 3, wrong: 1, unchecked: 2, inside: 0 }
+  registerLookMetrics(metrics, { report: () => ({ progress, flaws, checked: new Map(), proxies: '' }) })
+  assert.deepEqual(
+    metrics
+      .render()
+      .match(/^metallb_layer2.*/gm)
+      ?.toSorted(),
+    [
+      'metallb_layer2_address_trouble{ip="192.0.2.1",code="addressDark"} 1',
+      'metallb_layer2_checked_addresses{result="inside"} 0',
+      'metallb_layer2_checked_addresses{result="seen"} 3',
+      'metallb_layer2_checked_addresses{result="unchecked"} 2',
+      'metallb_layer2_checked_addresses{result="wrong"} 1',
+    ],
+  )
 })

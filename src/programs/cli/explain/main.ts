@@ -18,7 +18,13 @@ const KINDS = [...EXPLAINED_KINDS, 'code']
 /** `words` name the thing; see `subjectOf`. */
 export async function main(
   words: readonly string[],
-  { output, 'run-dir': runDir, namespace, ...flags }: ScreenFlags & Readonly<{ namespace: string }>,
+  {
+    output,
+    'run-dir': runDir,
+    namespace,
+    heard,
+    ...flags
+  }: ScreenFlags & Readonly<{ namespace: string; heard: string }>,
 ): Promise<void> {
   const { kind, name } = subjectOf(words, namespace)
   const layout = terminalLayout(flags)
@@ -30,7 +36,11 @@ export async function main(
     show({ text, status: EXIT.fine })
     return
   }
-  const document = await askController<ExplainDocument>(runDir, 'explain', { kind, name })
+  const document = await askController<ExplainDocument>(runDir, 'explain', {
+    kind,
+    name,
+    ...(heard !== '' && { heard }),
+  })
   if (!document.found) throw usage(document.answer)
   const section = document.code === null ? [] : (readErrorPage().get(document.code) ?? [])
   const text = output === 'json' ? json(document) : textOf(document, section, layout)

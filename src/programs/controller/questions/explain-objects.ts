@@ -2,6 +2,7 @@
 /** Answers about addresses, pools, BGP peers and nodes. */
 
 import type { Fact } from '../../../advice/explain-document.ts'
+import { linkStep } from '../../../advice/link-answers.ts'
 import { canAnnounce, intentionsOf, withoutCommand } from '../../../advice/row-findings.ts'
 import { fillText, nextText, type ServiceRow, type SessionRow } from '../../../advice/status-document.ts'
 import { addressesOf } from '../../../ipam/address-lists.ts'
@@ -18,7 +19,7 @@ const QUIET = { concerns: [], code: null, since: null, history: [], remedy: null
 const MOST_SERVICES = 10
 
 /** `ip` in canonical text. */
-export function explainAddress(ip: string, { view, status }: Sources): Explanation {
+export function explainAddress(ip: string, { view, status, heard }: Sources): Explanation {
   const { model } = view.configuration
   const parsed = parseIp(ip)
   const pool = parsed && model?.poolIndex.find(parsed)
@@ -35,7 +36,10 @@ export function explainAddress(ip: string, { view, status }: Sources): Explanati
       ...holders.map((key) => `Service ${key}`),
       ...(pool && taken?.by === 'node' ? [`IPAddressPool ${pool.name}`] : []),
     ],
-    steps: holders.length === 0 ? [] : [{ title: 'Services', facts: serviceFacts(users, foreign) }],
+    steps: [
+      ...(holders.length === 0 ? [] : [{ title: 'Services', facts: serviceFacts(users, foreign) }]),
+      ...(heard ? [linkStep(heard, users)] : []),
+    ],
   }
 }
 

@@ -4,7 +4,12 @@
 import type { ExplainStep, Fact } from '../../../advice/explain-document.ts'
 import { podFacts } from '../../../advice/pods.ts'
 import { withoutCommand } from '../../../advice/row-findings.ts'
-import { type GlobalServiceRow, type ServiceRow, type SessionRow } from '../../../advice/status-document.ts'
+import {
+  CHECK_WORDS,
+  type GlobalServiceRow,
+  type ServiceRow,
+  type SessionRow,
+} from '../../../advice/status-document.ts'
 import type { ClusterNetwork } from '../../../advice/warnings/subject.ts'
 import { allocate } from '../../../ipam/allocate.ts'
 import type { Ledger } from '../../../ipam/ledger.ts'
@@ -121,7 +126,7 @@ export function onEachNode(model: Model | null): readonly Endpoint[] {
   return [...(model?.nodes.keys() ?? [])].map((nodeName) => ({ nodeName, canServe: true, addresses: 1 }))
 }
 
-function answerOf({ state, addresses, pool, message, announcers }: ServiceRow): string {
+function answerOf({ state, addresses, pool, message, announcers, check }: ServiceRow): string {
   const held = `${list(addresses)}${pool === null ? '' : ` from pool ${pool}`}`
   switch (state) {
     case 'pending':
@@ -139,7 +144,7 @@ function answerOf({ state, addresses, pool, message, announcers }: ServiceRow): 
     case 'assigned':
       return `it has ${held}; ${announcers ? 'no speaker says yet that it announces it' : 'who announces it is not known here'}`
     case 'announced':
-      return `it has ${held}, announced by ${list([...new Set(announcers?.map(({ node }) => node))])}`
+      return `it has ${held}, announced by ${list([...new Set(announcers?.map(({ node }) => node))])}${check ? `, ${CHECK_WORDS[check]}` : ''}`
   }
 }
 

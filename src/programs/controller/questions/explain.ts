@@ -2,6 +2,7 @@
 /** Makes the document `explain` for the thing that somebody asks about. */
 
 import { EXPLAINED_KINDS, type ExplainDocument, type ExplainedKind } from '../../../advice/explain-document.ts'
+import type { LinkAnswers } from '../../../advice/link-answers.ts'
 import type { StatusDocument } from '../../../advice/status-document.ts'
 import { formatIp, parseIp } from '../../../lib/ip.ts'
 import { nearest } from '../../../lib/nearest.ts'
@@ -14,7 +15,11 @@ import { explainService } from './explain-service.ts'
 import { type StatusSources, statusOf } from './status.ts'
 
 type Origins = Pick<StatusSources, 'view' | 'cluster' | 'certificate'> &
-  Readonly<{ history: Pick<History, 'mentioning'> }>
+  Readonly<{
+    history: Pick<History, 'mentioning'>
+    /** Who has just answered for the address that is asked about. */
+    heard?: LinkAnswers | null
+  }>
 
 /** What the answers are made of. */
 export type Sources = Origins & Readonly<{ status: StatusDocument }>

@@ -2,6 +2,8 @@
 import type { Clock } from '../../../lib/clock.ts'
 import { formatIp } from '../../../lib/ip.ts'
 import type { Log } from '../../../lib/log.ts'
+import type { Link, Links } from '../../../lib/net.ts'
+import { answersForOtherLinks } from '../../../os/kernel-readings.ts'
 import type { Duty } from '../../../plan/asker.ts'
 import type { OpenMembership } from '../ring/open-membership.ts'
 import { decodeMetadata } from '../ring/ring-metadata.ts'
@@ -17,12 +19,13 @@ type LookPlace = Readonly<{
   membership: OpenMembership | null
   questions: Questions
   stations: Stations
+  links: Pick<Links, 'list'>
   clock: Clock
   log: Log
 }>
 
 /** Builds the second look, which follows the plans of the speaker. It asks nothing before `start`. */
-export function openLook({ speaker, membership, questions, stations, clock, log }: LookPlace): SecondLook {
+export function openLook({ speaker, membership, questions, stations, links, clock, log }: LookPlace): SecondLook {
   const { node, configuration, duties } = speaker.view
   const addressesOf = (name: string) => configuration.model?.nodes.get(name)?.addresses.map(formatIp) ?? []
   const standingOf = (name: string): SpeakerStanding => {
@@ -41,8 +44,13 @@ export function openLook({ speaker, membership, questions, stations, clock, log 
     const beside = interfaces === 'all' ? addressesOf(node).flatMap((own) => stations.linkTo(own) ?? []) : []
     return stations.linkTo(ip) ?? named ?? beside[0] ?? null
   }
+  // kube-proxy in IPVS mode gives each node all addresses of Services.
+  const answersItself = (ip: string, link: Link) =>
+    !ip.includes(':') &&
+    links.list().some(({ addresses }) => addresses.some(({ address }) => address === ip)) &&
+    answersForOtherLinks(link.name)
   const ring = { port: membership?.config.bind.port ?? 0, standingOf }
-  const look = new SecondLook({ node, stations, ring, dutiesOf: duties, linkFor, clock, log })
+  const look = new SecondLook({ node, stations, ring, dutiesOf: duties, linkFor, answersItself, clock, log })
   speaker.observe({ planned: (planned) => look.planned(planned) })
   return look
 }

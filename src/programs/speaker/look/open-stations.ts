@@ -17,9 +17,17 @@ export function openStations({ view, membership, ...place }: AskingPlace) {
   const { node } = view
   const around = { clock, openPort: openAnswerPort, ...place, node }
   const questions = new Questions({ ...around, ring: () => view.members() })
+  // Each answer needs this, and with a thousand members it takes milliseconds.
+  let macs: ReadonlyMap<string, readonly string[]> | null = null
+  membership?.onChange(() => (macs = null))
   const told = () => {
-    const members = membership?.ring.members().filter(isLive) ?? []
-    return new Map(members.map(({ name, meta }) => [name, decodeMetadata(meta)?.macs ?? []]))
+    macs ??= new Map(
+      membership?.ring
+        .members()
+        .filter(isLive)
+        .map(({ name, meta }) => [name, decodeMetadata(meta)?.macs ?? []]),
+    )
+    return macs
   }
   const nodes = () => view.configuration.model?.nodes ?? new Map()
   return { questions, stations: new Stations({ ...around, questions, nodes, told }) }

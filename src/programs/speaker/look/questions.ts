@@ -25,6 +25,14 @@ export type QuestionsOptions = Readonly<{
 export const QUESTIONS_PER_SECOND = 5
 /** Time for the answers. It ends before the next turn. */
 const PATIENCE_MS = 150
+/**
+ * To wake the process costs more than a question. So the answers to a routine question are read when the next turn begins,
+ * if there are few speakers. With fewer than three, turns are left out: this keeps the cost below 0.1 % of a core.
+ */
+const ROUTINE_MS = 550
+const FEW_SPEAKERS = 5
+/** A turn in which answers were read can be used for a question within this time. */
+const SPARE_MS = 20
 /** Of one question: a hostile host can answer with any number of MAC addresses. */
 const MOST_ANSWERS = 8
 
@@ -36,6 +44,8 @@ export class Questions {
   #links: readonly Link[] | null = null
   /** Ends when the last question has its answers. */
   #queue: Promise<unknown> = Promise.resolve()
+  /** When the turn began that has no question yet. */
+  #spareMs = Number.NEGATIVE_INFINITY
   #isClosed = false
 
   constructor(options: QuestionsOptions) {
@@ -57,9 +67,10 @@ export class Questions {
   /**
    * Asks once who has an address (canonical text) on a link, when its turn has come. Resolves with the MAC addresses that
    * answer; this node's own answer is never among them. After `close` it does not resolve, so callers simply end.
+   * `isRoutine`: nobody waits for the answers.
    */
-  ask(ip: string, link: Link): Promise<ReadonlySet<string>> {
-    const answers = this.#queue.then(() => this.#ask(ip, link))
+  ask(ip: string, link: Link, isRoutine = false): Promise<ReadonlySet<string>> {
+    const answers = this.#queue.then(() => this.#ask(ip, link, isRoutine))
     this.#queue = answers
     return answers
   }
@@ -69,14 +80,20 @@ export class Questions {
     this.#forgetLinks()
   }
 
-  async #ask(ip: string, link: Link): Promise<ReadonlySet<string>> {
-    await this.#pace.turn()
+  async #ask(ip: string, link: Link, isRoutine: boolean): Promise<ReadonlySet<string>> {
+    const { clock, ring } = this.#options
+    const isSpare = clock.monotonicMs() - this.#spareMs <= SPARE_MS
+    this.#spareMs = Number.NEGATIVE_INFINITY
+    if (!isSpare) await this.#pace.turn()
     if (this.#isClosed) return await new Promise(() => {})
     const asker = this.#askerOn(link)
     if (!asker) return new Set()
-    Array.from(asker.answers()) // older than the question
+    if (!isSpare) Array.from(asker.answers()) // older than the question
     asker.ask({ ip, to: null })
-    await sleep(this.#options.clock, PATIENCE_MS)
+    if (isRoutine && ring().size <= FEW_SPEAKERS) {
+      await this.#pace.turn(ROUTINE_MS)
+      this.#spareMs = clock.monotonicMs()
+    } else await sleep(clock, PATIENCE_MS)
     const macs = new Set<string>()
     for (const answer of asker.answers()) {
       // Another interface of this node may be in the same network.

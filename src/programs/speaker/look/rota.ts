@@ -4,9 +4,6 @@
 /** Time between two questions for an address, unless the rate makes it longer. */
 const AGAIN_MS = { fresh: 0, wrong: 10_000, healthy: 30_000 } as const
 
-/** A question costs up to a millisecond of processor time, so a speaker repeats healthy addresses no faster than this. */
-const HEALTHY_EVERY_MS = 1500
-
 type Lane = keyof typeof AGAIN_MS
 
 export class Rota {
@@ -17,7 +14,6 @@ export class Rota {
     healthy: new Map(),
   }
   #wasWrong = false
-  #healthyAtMs = Number.NEGATIVE_INFINITY
 
   /** Puts an address at the end of a lane. */
   add(ip: string, lane: Lane, nowMs: number): void {
@@ -29,14 +25,13 @@ export class Rota {
     for (const lane of Object.values(this.#lanes)) lane.delete(ip)
   }
 
-  /** Removes and returns the next address that is due; null if there is none. */
-  take(nowMs: number): string | null {
+  /** Removes and returns the next address that is due; null if there is none. Without `withHealthy`, those have to wait. */
+  take(nowMs: number, withHealthy: boolean): string | null {
     const order = this.#wasWrong ? (['fresh', 'healthy', 'wrong'] as const) : (['fresh', 'wrong', 'healthy'] as const)
     for (const lane of order) {
       const [first] = this.#lanes[lane].keys()
-      if (first === undefined || this.#dueIn(lane) > nowMs) continue
+      if (first === undefined || this.#dueIn(lane) > nowMs || (lane === 'healthy' && !withHealthy)) continue
       this.#lanes[lane].delete(first)
-      if (lane === 'healthy') this.#healthyAtMs = nowMs + HEALTHY_EVERY_MS
       this.#wasWrong = lane === 'wrong'
       return first
     }
@@ -50,6 +45,6 @@ export class Rota {
 
   #dueIn(lane: Lane): number {
     const [dueMs = Number.POSITIVE_INFINITY] = this.#lanes[lane].values()
-    return lane === 'healthy' ? Math.max(dueMs, this.#healthyAtMs) : dueMs
+    return dueMs
   }
 }

@@ -4,7 +4,7 @@
  * announces depends on the answers, because anybody can forge them.
  */
 import { isDeepStrictEqual } from 'node:util'
-import type { AddressFlaw, LookReport } from '../../../advice/look-report.ts'
+import { type AddressFlaw, checkText, type LookReport } from '../../../advice/look-report.ts'
 import type { Clock, Timer } from '../../../lib/clock.ts'
 import type { Log } from '../../../lib/log.ts'
 import type { Link } from '../../../lib/net.ts'
@@ -25,6 +25,8 @@ export type SecondLookOptions = Readonly<{
   dutiesOf(service: string): readonly Duty[]
   /** Where to ask; null if this node has no such link. */
   linkFor(duty: Duty): Link | null
+  /** Whether the kernel of this node answers for the address on that link, which this node cannot hear. */
+  answersItself(ip: string, link: Link): boolean
   clock: Clock
   log: Log
 }>
@@ -58,6 +60,8 @@ export class SecondLook {
   #listener: LookListener | null = null
   #told: Pick<LookReport, 'flaws' | 'proxies'> = { flaws: new Map(), proxies: '' }
   #asking = 0
+  /** A healthy address is examined. One at a time, so that a new address gets the next turn. */
+  #repeats = false
   #runs = false
 
   constructor(options: SecondLookOptions) {
@@ -92,11 +96,13 @@ export class SecondLook {
   report(): LookReport {
     const progress = { seen: 0, wrong: 0, unchecked: 0, inside: 0 }
     const flaws = new Map<string, AddressFlaw>()
-    for (const { ip, verdict } of this.#duties.values()) {
+    const checked = new Map<string, string>()
+    for (const { ip, owner, verdict } of this.#duties.values()) {
       progress[isFlaw(verdict) ? 'wrong' : verdict]++
       if (isFlaw(verdict)) flaws.set(ip, verdict)
+      else if (verdict !== 'unchecked') checked.set(ip, checkText(verdict, owner))
     }
-    return { progress, flaws, proxies: proxySentence(this.#options.stations.proxies()) }
+    return { progress, flaws, checked, proxies: proxySentence(this.#options.stations.proxies()) }
   }
 
   /** Sets a timer, unless it is set. */
@@ -133,10 +139,12 @@ export class SecondLook {
     this.#timers.get('ask')?.cancel()
     this.#timers.delete('ask')
     while (this.#runs && this.#asking < MANY_ADDRESSES) {
-      const ip = this.#rota.take(nowMs)
+      const ip = this.#rota.take(nowMs, !this.#repeats)
       if (ip === null) {
         const { dueMs } = this.#rota
-        if (Number.isFinite(dueMs)) this.#later('ask', Math.ceil(dueMs - nowMs), () => this.#askNext())
+        // An examination that ends looks again, and each timer costs as much as a question.
+        if (this.#asking === 0 && Number.isFinite(dueMs))
+          this.#later('ask', Math.ceil(dueMs - nowMs), () => this.#askNext())
         return
       }
       const address = this.#duties.get(ip)
@@ -145,8 +153,11 @@ export class SecondLook {
   }
 
   async #examine(address: AskedAddress): Promise<void> {
+    const isRoutine = address.verdict === 'seen' || address.verdict === 'inside'
     this.#asking++
-    const verdict = await this.#verdictFor(address)
+    this.#repeats ||= isRoutine
+    const verdict = await this.#verdictFor(address, isRoutine)
+    if (isRoutine) this.#repeats = false
     this.#asking--
     if (!this.#runs) return
     // The address may have moved meanwhile.
@@ -155,20 +166,24 @@ export class SecondLook {
     this.#askNext()
   }
 
-  async #verdictFor(address: AskedAddress): Promise<LookVerdict> {
-    const { node, stations, ring, linkFor } = this.#options
+  async #verdictFor(address: AskedAddress, isRoutine: boolean): Promise<LookVerdict> {
+    const { node, stations, ring, linkFor, answersItself } = this.#options
     const { ip, owner } = address
     const link = linkFor(address)
     if (!link) return 'inside'
-    const judge = (heard: Answerers) => verdictOn({ ...heard, node, link: link.name, owner }, ring)
+    const own = { node, link: link.name, owner, isOwnKernel: owner !== node && answersItself(ip, link) }
+    const judge = (heard: Answerers) => verdictOn({ ...heard, ...own }, ring)
     const family = ip.includes(':') ? 'ipv6' : 'ipv4'
     // Where silence did not count last time, one question for the node tells whether it does now.
     const isDeaf = address.verdict === 'inside' && owner !== node && !(await stations.hears(owner, link, family))
     const isNews = (one: LookVerdict) => isFlaw(one) && !isDeepStrictEqual(one, address.verdict)
     const looksWrong = (one: LookVerdict) => isNews(one) && !(isDeaf && isDark(one))
-    const verdict = judge(await stations.confirmed(ip, link, (heard) => looksWrong(judge(heard))))
+    const isUntold = ring.standingOf(owner) === 'metallb'
+    const verdict = judge(
+      await stations.confirmed(ip, link, { isUntold, isRoutine, looksWrong: (heard) => looksWrong(judge(heard)) }),
+    )
     // MetalLB's speakers tell no MAC addresses. If their Node is not heard on this link, its answer looks like a stranger's.
-    const mayBeOwner = isFlaw(verdict) && verdict.code === 'addressConflict' && ring.standingOf(owner) === 'metallb'
+    const mayBeOwner = isFlaw(verdict) && verdict.code === 'addressConflict' && isUntold
     return (isDark(verdict) || mayBeOwner) && (isDeaf || !(await stations.hears(owner, link, family)))
       ? 'inside'
       : verdict
@@ -223,7 +238,7 @@ export class SecondLook {
       const object = { kind: 'Node', namespace: '', name: node }
       this.#listener?.event({ object, uid: node, type: 'Warning', reason: 'proxyArp', message })
     }
-    this.#told = report
+    this.#told = { flaws: report.flaws, proxies: message }
     this.#listener?.report(report)
   }
 }

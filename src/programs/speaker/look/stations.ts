@@ -20,6 +20,15 @@ export type StationsOptions = Readonly<{
 /** Who has answered one question: names of other Nodes, and MAC addresses of other machines. Both are sorted. */
 export type Answerers = Readonly<{ nodes: readonly string[]; strangers: readonly string[] }>
 
+type Circumstances = Readonly<{
+  /** The owner's speaker tells no MAC addresses, so the only answer may be its own, and is no sign of proxy ARP. */
+  isUntold?: boolean
+  /** The address was healthy last time. */
+  isRoutine?: boolean
+}>
+
+type Doubts = Circumstances & Readonly<{ looksWrong(heard: Answerers): boolean }>
+
 /** A machine that answers for many addresses. `link`: name of our interface. */
 export type ArpProxy = Readonly<{ mac: string; link: string }>
 
@@ -53,26 +62,36 @@ export class Stations {
     return (parsed && onLink(parsed, this.#options.questions.links)?.link) ?? null
   }
 
-  /** Asks once for the address. If an unknown MAC address answers, asks for the addresses of the Nodes, too. */
-  async whoHas(ip: string, link: Link): Promise<Answerers> {
+  /**
+   * Asks once for the address. If an unknown MAC address answers, asks for the addresses of the Nodes, too.
+   */
+  async whoHas(
+    ip: string,
+    link: Link,
+    { isUntold = false, isRoutine = false }: Circumstances = {},
+  ): Promise<Answerers> {
     const { questions, clock } = this.#options
-    const macs = [...(await questions.ask(ip, link))].toSorted()
+    const macs = [...(await questions.ask(ip, link, isRoutine))].toSorted()
     const nowMs = clock.monotonicMs()
     const untold = macs.filter((mac) => this.#toldBy(mac) === null).map((mac) => this.#stationOf(mac, link))
-    for (const { ips } of untold) remember(ips, { key: ip, value: nowMs, most: MANY_ADDRESSES })
+    const count = () => {
+      for (const { ips } of untold) remember(ips, { key: ip, value: nowMs, most: MANY_ADDRESSES })
+    }
+    if (!isUntold) count()
     const unknown = untold.filter(({ soughtMs }) => nowMs - soughtMs >= KNOWN_MS)
     if (unknown.length > 0) await this.#search(link)
     for (const station of unknown) station.soughtMs = nowMs
     const nodes = new Set(macs.flatMap((mac) => this.#nodeOf(mac) ?? []))
+    if (isUntold && nodes.size > 0) count()
     return { nodes: [...nodes].toSorted(), strangers: macs.filter((mac) => !this.isNoStranger(mac)) }
   }
 
   /** Asks for the address, and twice more while `looksWrong` says so. Resolves with the last answers. */
-  async confirmed(ip: string, link: Link, looksWrong: (heard: Answerers) => boolean): Promise<Answerers> {
-    let heard = await this.whoHas(ip, link)
+  async confirmed(ip: string, link: Link, { looksWrong, ...known }: Doubts): Promise<Answerers> {
+    let heard = await this.whoHas(ip, link, known)
     for (let asked = 1; asked < TIMES && looksWrong(heard); asked++) {
       await sleep(this.#options.clock, PAUSE_MS)
-      heard = await this.whoHas(ip, link)
+      heard = await this.whoHas(ip, link, { ...known, isRoutine: false })
     }
     return heard
   }
@@ -82,7 +101,9 @@ export class Stations {
    * addresses at the same time, so that a router with proxy ARP is known before the first result.
    */
   async strangerAt(ip: string, link: Link): Promise<string | null> {
-    return (await this.confirmed(ip, link, ({ strangers }) => strangers.length > 0)).strangers[0] ?? null
+    return (
+      (await this.confirmed(ip, link, { looksWrong: ({ strangers }) => strangers.length > 0 })).strangers[0] ?? null
+    )
   }
 
   /** Whether a Node answers for its own address on this link; for one of this family, if it has one. */

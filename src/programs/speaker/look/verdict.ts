@@ -12,8 +12,8 @@ import type { Answerers, ArpProxy } from './stations.ts'
  */
 export type SpeakerStanding = 'ours' | 'metallb' | 'changing' | 'unreached' | 'otherKey' | 'none'
 
-/** One question and its answers. `node` has asked, on the interface `link`. */
-export type LookAnswers = Answerers & Readonly<{ node: string; link: string; owner: string }>
+/** One question and its answers. `node` has asked, on the interface `link`. `isOwnKernel`: its kernel answers, too. */
+export type LookAnswers = Answerers & Readonly<{ node: string; link: string; owner: string; isOwnKernel: boolean }>
 
 /** The ring, as the asker sees it. */
 export type RingSight = Readonly<{ port: number; standingOf(node: string): SpeakerStanding }>
@@ -32,6 +32,12 @@ export function verdictOn(answers: LookAnswers, ring: RingSight): LookVerdict {
   if (other !== undefined) {
     const who = isOwnerThere ? `${owner} answers, and ${other} answers, too` : `${other} answers in place of ${owner}`
     return { code: 'otherNodeAnswers', sentence: `${who}: ${whyOther(other, ring)}` }
+  }
+  if (answers.isOwnKernel && isOwnerThere) {
+    return {
+      code: 'otherNodeAnswers',
+      sentence: `${owner} answers, and ${node} answers, too: its kernel does; ${BY_KERNEL}`,
+    }
   }
   if (strangers.length > 0) {
     const where = `station ${strangers[0]} answers for the address on interface ${link} of ${node}`

@@ -38,16 +38,16 @@ export class Pace {
     this.#options = options
   }
 
-  /** Resolves when it is the caller's turn. */
-  async turn(): Promise<void> {
+  /** Resolves when it is the caller's turn, and `afterMs` from now at the earliest. */
+  async turn(afterMs = 0): Promise<void> {
     const { reachable, free } = this.#options
     await reachable?.()
     if (free) await within(this.#clock, PATIENCE_MS, free())
-    this.#queue = this.#queue.then(() => this.#slot())
+    this.#queue = this.#queue.then(() => this.#slot(afterMs))
     await this.#queue
   }
 
-  async #slot(): Promise<void> {
+  async #slot(afterMs: number): Promise<void> {
     const { node, ring, perSecond = WRITES_PER_SECOND } = this.#options
     const slotMs = 1000 / perSecond
     const nodes = ring()
@@ -55,7 +55,7 @@ export class Pace {
     for (const name of nodes) if (name < node) place++
     const roundMs = Math.max(1, nodes.size) * slotMs
     const nowMs = this.#clock.monotonicMs()
-    const earliestMs = Math.max(nowMs, this.#lastMs + slotMs / 2) // later than that is the next slot's
+    const earliestMs = Math.max(nowMs + afterMs, this.#lastMs + slotMs / 2) // later than that is the next slot's
     const inRoundMs = (this.#clock.wallMs() - nowMs + earliestMs - place * slotMs) % roundMs
     this.#lastMs = inRoundMs === 0 ? earliestMs : earliestMs + roundMs - inRoundMs
     if (this.#lastMs > nowMs) await sleep(this.#clock, this.#lastMs - nowMs)

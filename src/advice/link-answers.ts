@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Who has just answered for an address: a speaker asks for `metallb who-has`, and `explain address` judges the answers. */
+import { fieldAt, listAt, textAt } from '../lib/unchecked.ts'
+import type { ExplainStep, Fact } from './explain-document.ts'
+import type { ServiceRow } from './status-document.ts'
+
+export type LinkAnswers = Readonly<{
+  /** The node that has asked, and its interface; '' if it has none in the network of the address. */
+  node: string
+  link: string
+  /** The node announces the address itself, and does not hear its own answer. */
+  isOwner: boolean
+  nodes: readonly string[]
+  /** MAC addresses of other machines. */
+  strangers: readonly string[]
+}>
+
+const NAME = /^[\w.:@-]{1,253}$/
+const MOST_ANSWERS = 8
+
+/** Reads the JSON of a speaker, which may be in wrong hands; null for anything else. */
+export function readLinkAnswers(json: string): LinkAnswers | null {
+  let read: unknown
+  try {
+    read = JSON.parse(json)
+  } catch {
+    return null
+  }
+  const [node, link] = [textAt(read, 'node'), textAt(read, 'link')]
+  const namesAt = (field: string) =>
+    listAt(read, field)
+      .slice(0, MOST_ANSWERS)
+      .flatMap((one) => (typeof one === 'string' && NAME.test(one) ? one : []))
+  if (!NAME.test(node) || (link !== '' && !NAME.test(link))) return null
+  const isOwner = fieldAt(read, 'isOwner') === true
+  return { node, link, isOwner, nodes: namesAt('nodes'), strangers: namesAt('strangers') }
+}
+
+/** The step of `explain address`. `users` are the Services that have the address. */
+export function linkStep(heard: LinkAnswers, users: readonly Pick<ServiceRow, 'announcers'>[]): ExplainStep {
+  const { node, link, isOwner, nodes, strangers } = heard
+  const fact = (holds: boolean | null, about: string, text: string): Fact => ({ holds, about, text })
+  const title = 'On the network, just now'
+  if (link === '')
+    return { title, facts: [fact(null, '', 'no speaker is in the network of the address, so nobody was asked')] }
+  const announcers = users.flatMap((row) => row.announcers ?? [])
+  const owners = new Set(announcers.flatMap((one) => (one.protocol === 'layer2' ? one.node : [])))
+  const answers = [
+    ...nodes.map((name) => {
+      if (owners.size === 0) return fact(null, name, 'answers')
+      return owners.has(name) ? fact(true, name, 'answers') : fact(false, name, 'answers, and is not the owner')
+    }),
+    ...strangers.map((mac) => fact(users.length === 0 ? null : false, mac, 'answers, and is no Node')),
+  ]
+  const none = isOwner ? 'nobody else answers' : 'nobody answers'
+  const how = `has asked on interface ${link}${isOwner ? ', and does not hear its own answer' : ''}`
+  return { title, facts: [fact(null, node, how), ...(answers.length > 0 ? answers : [fact(null, '', none)])] }
+}

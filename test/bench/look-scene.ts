@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Runs in a network namespace of its own: the second look of one of three speakers, whose questions the kernel answers at the
+ * other end of a veth pair. The first round is played fast. Prints a LookCost.
+ */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { type Clock, systemClock } from '../../src/lib/clock.ts'
+import { createLog } from '../../src/lib/log.ts'
+import { openAnswerPort } from '../../src/os/answer-port.ts'
+import { openLinks } from '../../src/os/links.ts'
+import { Questions } from '../../src/programs/speaker/look/questions.ts'
+import { SecondLook } from '../../src/programs/speaker/look/second-look.ts'
+import { Stations } from '../../src/programs/speaker/look/stations.ts'
+import { ip } from '../lab/wire-namespace.ts'
+import { forExtent } from './extent.ts'
+
+export type LookCost = Readonly<{ shareOfCore: number; perSecond: number }>
+
+const ADDRESSES = 667
+const OWNER_MAC = '02:00:00:00:00:02'
+/** Five questions. The median counts, because V8 tidies up once after the fast round. */
+const WINDOW_MS = 3000
+const WINDOWS = forExtent({ test: 3, bench: 9, record: 21 })
+
+ip('link', 'add', 'eth0', 'type', 'veth', 'peer', 'owner', 'address', OWNER_MAC)
+ip('address', 'add', '198.18.255.1/16', 'dev', 'eth0')
+for (const link of ['lo', 'eth0', 'owner']) ip('link', 'set', link, 'up')
+ip('route', 'add', 'local', '198.18.0.0/22', 'dev', 'lo')
+
+/** While `isFast`, timers fire at once, and the time jumps. */
+const time = { isFast: true, aheadMs: 0 }
+const clock: Clock = {
+  monotonicMs: () => systemClock.monotonicMs() + time.aheadMs,
+  wallMs: () => systemClock.wallMs() + time.aheadMs,
+  after(delayMs, fire) {
+    if (!time.isFast || delayMs > 60_000) return systemClock.after(delayMs, fire)
+    return systemClock.after(0, () => {
+      time.aheadMs += delayMs
+      fire()
+    })
+  },
+}
+const real = openLinks()
+while (!real.list().some(({ name, carrier }) => name === 'eth0' && carrier)) await sleep(10)
+const links = { list: () => real.list().filter(({ name }) => name !== 'owner'), onChange: () => {}, close: () => {} }
+const ring = new Set(['node-1', 'node-2', 'node-3'])
+const told = new Map([['node-2', [OWNER_MAC]]])
+const common = { node: 'node-1', clock, log: createLog('none') }
+let asked = 0
+const openPort: typeof openAnswerPort = (...place) => {
+  const port = openAnswerPort(...place)
+  return { ...port, send: (frame) => (asked++, port.send(frame)) }
+}
+const questions = new Questions({ ...common, ring: () => ring, links, excludeInterfaces: [], openPort })
+const stations = new Stations({ ...common, questions, nodes: () => new Map(), told: () => told })
+const look = new SecondLook({
+  ...common,
+  stations,
+  ring: { port: 7946, standingOf: () => 'ours' },
+  dutiesOf: (address) => [{ ip: address, owner: 'node-2', interfaces: 'all' }],
+  linkFor: (duty) => stations.linkTo(duty.ip),
+  answersItself: () => false,
+})
+for (let at = 0; at < ADDRESSES; at++) look.planned({ key: `198.18.${at >> 8}.${at & 255}`, uid: '' })
+look.start()
+while (look.report().progress.seen < ADDRESSES) await sleep(100)
+time.isFast = false
+
+const askedBefore = asked
+const shares: number[] = []
+while (shares.length < WINDOWS) {
+  const before = process.cpuUsage()
+  await sleep(WINDOW_MS)
+  const { user, system } = process.cpuUsage(before)
+  shares.push((user + system) / 1000 / WINDOW_MS)
+}
+const shareOfCore = shares.toSorted((a, b) => a - b)[WINDOWS >> 1] ?? 1
+const cost: LookCost = { shareOfCore, perSecond: (1000 * (asked - askedBefore)) / (WINDOWS * WINDOW_MS) }
+console.log(JSON.stringify(cost))
+look.stop()
+questions.close()
+real.close()
