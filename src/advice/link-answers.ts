@@ -39,7 +39,6 @@ export function readLinkAnswers(json: string): LinkAnswers | null {
 /** The step of `explain address`. `users` are the Services that have the address. */
 export function linkStep(heard: LinkAnswers, users: readonly Pick<ServiceRow, 'announcers'>[]): ExplainStep {
   const { node, link, isOwner, nodes, strangers } = heard
-  const fact = (holds: boolean | null, about: string, text: string): Fact => ({ holds, about, text })
   const title = 'On the network, just now'
   if (link === '')
     return { title, facts: [fact(null, '', 'no speaker is in the network of the address, so nobody was asked')] }
@@ -55,4 +54,8 @@ export function linkStep(heard: LinkAnswers, users: readonly Pick<ServiceRow, 'a
   const none = isOwner ? 'nobody else answers' : 'nobody answers'
   const how = `has asked on interface ${link}${isOwner ? ', and does not hear its own answer' : ''}`
   return { title, facts: [fact(null, node, how), ...(answers.length > 0 ? answers : [fact(null, '', none)])] }
+}
+
+function fact(holds: boolean | null, about: string, text: string): Fact {
+  return { holds, about, text }
 }

@@ -5,6 +5,8 @@ import type { Model } from '../model/model.ts'
 import { type AddressFlaw, checkText, FLAW_CODES, type LookReport, readLookReport } from './look-report.ts'
 import type { LookSummary, ServiceRow } from './status-document.ts'
 
+const WORST_FIRST = ['unchecked', 'inside'] as const
+
 /** By node. */
 export type LookReports = ReadonlyMap<string, LookReport>
 
@@ -42,10 +44,15 @@ export function heardIn(reports: LookReports): (row: ServiceRow) => ServiceRow {
   const checkOf = ({ addresses, announcers }: ServiceRow): Pick<ServiceRow, 'check'> => {
     const owner = announcers?.find(({ protocol }) => protocol === 'layer2')?.node
     if (owner === undefined) return {}
-    const all = addresses.map((ip) => {
-      return (['seen', 'inside'] as const).find((result) => results.has(`${ip} ${checkText(result, owner)}`))
-    })
-    return { check: all.includes(undefined) ? 'unchecked' : all.includes('inside') ? 'inside' : 'seen' }
+    const all = new Set(
+      addresses.map((ip) => {
+        return (
+          (['seen', 'inside'] as const).find((result) => results.has(`${ip} ${checkText(result, owner)}`)) ??
+          'unchecked'
+        )
+      }),
+    )
+    return { check: WORST_FIRST.find((result) => all.has(result)) ?? 'seen' }
   }
   return (row) => {
     const ip = row.addresses.find((one) => flaws.has(one))

@@ -73,13 +73,14 @@ test('a silent machine has the address of a Service: no command says that all is
   await says(/announced by node-1, seen from outside/, 'explain', 'service', 'default/web')
 })
 
+const isTold = (web?: Manifest) => conditionOf(web, 'Announced') === 'False announceFailed'
+
 test('no node has the interface: the Service names the true reason within 15 s, while other objects change all the time', async () => {
   const { client } = scene.server
   const sinceMs = performance.now()
   await apply(client, [metallb('L2Advertisement', 'lan', { interfaces: ['enp0s3'] })])
   const churn = setInterval(() => void apply(client, [endpointSlice('web', [NODES[Date.now() % 2] ?? ''])]), 700)
   try {
-    const isTold = (web?: Manifest) => conditionOf(web, 'Announced') === 'False announceFailed'
     const web = await observed(client, { path: SERVICES, name: 'web' }, isTold, 'web says why')
     assert.ok(performance.now() - sinceMs < 15_000)
     assert.match(JSON.stringify(web?.['status']), /has interface enp0s3, .*; node-\d has eth0; correct spec.interfaces/)

@@ -103,7 +103,7 @@ test('one cause is said once, with its Services, and a missing speaker with the 
 
 test('the page says what the second look has seen, and that the ring is torn', async () => {
   const relayed = 'worker-1 and worker-2 reach each other only through worker-3: open port 7946'
-  const checked = `${String(await addressOf(server, 'web'))}: worker-1 answers`
+  const checked = `${await addressOf(server, 'web')}: worker-1 answers`
   await reports(server.client, 'worker-2', { speakerRelayed: relayed, checked })
   const page = await opened(URL_OF_PAGE)
   await page.locator('#answer li', { hasText: `${relayed} (speakerRelayed)` }).waitFor()

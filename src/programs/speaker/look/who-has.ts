@@ -27,9 +27,9 @@ export async function whoHas(
   const isOwner = Iterator.from(decisions('layer2')).some(([, { ips }]) => ips.includes(ip))
   const isNear = ring?.networks.around(address)
   const canAsk = (one: string) => one !== node && isNear?.(one) && !ring?.unaware.has(one) && !ring?.mute.has(one)
-  const others = [...(ring?.speakers ?? [])].filter(canAsk)
+  const instead = ring?.speakers.values().find(canAsk)
   // The owner passes the question on, unless it is the only one there.
-  if (others[0] !== undefined && (!link || isOwner)) return { instead: others[0] }
+  if (instead !== undefined && (!link || isOwner)) return { instead }
   if (!link) return { node, link: '', isOwner, nodes: [], strangers: [] }
   const heard = await within(clock, ANSWER_MS, stations.whoHas(ip, link))
   return heard ? { node, link: link.name, isOwner, ...heard } : null
