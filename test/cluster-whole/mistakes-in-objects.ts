@@ -85,7 +85,7 @@ export const IN_OBJECTS: Rounds = {
       name: 'a misspelt value of the chart',
       make: (desk) =>
         desk.must('helm install m deploy/helm/metallb --dry-run=client --set speaker.loglevel=debug | sed 1,/^NOTES/d'),
-      says: /speaker\.loglevel.*speaker\.logLevel/,
+      says: /speaker\.loglevel has no effect: .* Correct its name/,
     },
     {
       name: 'a misspelt prefix of an annotation',
