@@ -18,7 +18,7 @@ const REFUSED: readonly (readonly [line: string, sentence: string])[] = [
   ['fleet stats', 'metallb fleet: there is no command "stats"; did you mean status?'],
   ['check --stric x.yaml', 'metallb check: there is no flag --stric; did you mean --strict?'],
   ['vtysh -d bgpd', 'metallb vtysh: there is no flag -d'],
-  ['explain pool', 'metallb explain: expected KIND NAME, got pool'],
+  ['explain pool', 'metallb explain: which pool? Write: explain pool NAME'],
   ['status all', 'metallb status: expected no argument, got all'],
   ['status -oyaml', 'metallb status: --output is "yaml", which is not one of table, json'],
 ]
