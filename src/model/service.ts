@@ -27,6 +27,8 @@ export type AnnouncedService = Readonly<{
   loadBalancerClass: string | null
   externalTrafficPolicy: 'Cluster' | 'Local'
   healthCheckNodePort: number | null
+  /** A speaker in a cluster has them only with --connections=find. */
+  ports: readonly ServicePort[]
   /** status.loadBalancer.ingress[]: `ip` '' for a hostname-only entry. */
   ingress: readonly Readonly<{ ip: string }>[]
 }>
@@ -47,7 +49,6 @@ export type Service = AnnouncedService &
     headless: boolean
     /** spec.selector for Pods; also part of the sharing rule for externalTrafficPolicy Local. */
     podSelector: Labels
-    ports: readonly ServicePort[]
     /** Deprecated spec.loadBalancerIP; '': unset. */
     loadBalancerIp: string
     /** The first MOST_EXTERNAL_IPS of spec.externalIPs, as unchecked text. */
@@ -114,7 +115,7 @@ const CONTROLLER_FIELDS: ReadonlySet<string> = new Set(
  * Service of the cluster, so fields that only the controller reads are removed, and so are annotations that are not
  * ours.
  */
-export function keptBySpeaker(object: KubeObject): KubeObject {
+export function keptBySpeaker(object: KubeObject, { keepsPorts = false } = {}): KubeObject {
   const { metadata, spec, status } = object
   const ours = Object.entries(metadata.annotations).filter(
     ([key]) => FLEET_ANNOTATIONS.includes(key) || !CONTROLLER_ANNOTATIONS.has(nameIn(key) ?? WRITTEN),
@@ -123,7 +124,7 @@ export function keptBySpeaker(object: KubeObject): KubeObject {
   return {
     ...object,
     metadata: { ...metadata, annotations },
-    spec: announcedPart(spec),
+    spec: { ...announcedPart(spec), ...(keepsPorts && { ports: fieldsOf(spec)['ports'] }) },
     status: announcedPart(status),
   }
 }

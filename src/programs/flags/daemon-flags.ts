@@ -128,6 +128,15 @@ export const SPEAKER_FLAGS = {
     help: 'give no node more than 1.25 times the average number of Layer 2 addresses',
     initial: false,
   }),
+  connections: choice({
+    help: 'what the program connections does: off, reject (packets for ports without a Service) or find (open connections, too)',
+    initial: 'off',
+    words: ['off', 'reject', 'find'],
+  }),
+  'connections-socket': text({
+    help: 'where the program connections listens',
+    initial: '/run/metallb-connections/socket',
+  }),
   host: text({ help: 'address of this host', initial: '', env: 'METALLB_HOST', idle: 'nothing needs it' }),
   'ml-bindaddr': text({
     help: 'own address in the member list; without it every Node counts as having a live speaker',

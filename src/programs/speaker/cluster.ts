@@ -26,6 +26,7 @@ import { LastingSource } from '../daemon/lasting-source.ts'
 import { configurationIn, type OpenApi, openApi } from '../daemon/open-api.ts'
 import { findOwnPod } from '../daemon/own-pod.ts'
 import type { SpeakerFlags } from '../flags/daemon-flags.ts'
+import type { OpenConnections } from './connections/open-connections.ts'
 import type { Conflicts } from './layer2/conflicts.ts'
 import { openAdvance } from './look/open-advance.ts'
 import type { SecondLook } from './look/second-look.ts'
@@ -38,7 +39,7 @@ import { RememberingSource } from './restart/remembering-source.ts'
 import { type Discovery, type DiscoveryPlace, PodDiscovery } from './ring/discovery.ts'
 import type { OpenMembership } from './ring/open-membership.ts'
 import { CopiedPasswords } from './routers/copied-passwords.ts'
-import { isDaemonSetDeleted } from './routers/own-daemon-set.ts'
+import { isDaemonSetDeleted, isLastWith } from './routers/own-daemon-set.ts'
 import type { Peering } from './routers/peering.ts'
 import type { PeeringOptions } from './routers/peering-options.ts'
 import type { Speaker } from './speaker.ts'
@@ -51,7 +52,7 @@ const RECALL_MS = 2000
 
 /** What differs between a speaker in a cluster and one on a directory of manifests. */
 export type SpeakerEnvironment = Readonly<{
-  /** Null on a directory, where `complain`, `recall`, `isRemoved`, `tookBareOpen` and `report` are unset. */
+  /** Null on a directory, where `complain`, `recall`, `isRemoved`, `isLast`, `tookBareOpen` and `report` are unset. */
   api: KubeApi | null
   /** Namespace whose metallb.io objects count. */
   namespace: string
@@ -64,6 +65,8 @@ export type SpeakerEnvironment = Readonly<{
   recall?: () => Promise<string | null>
   /** Whether no other speaker will start on this node. */
   isRemoved?: () => Promise<boolean>
+  /** Whether no Pod with the program `connections` will follow on this node. */
+  isLast?: () => Promise<boolean>
   tookBareOpen?: PeeringOptions['tookBareOpen']
   /** Connects these parts with one that writes to the API server. Start it when the speaker announces. */
   report?: (parts: Reported) => Startable
@@ -75,6 +78,8 @@ export type Reported = Readonly<{
   membership: OpenMembership | null
   routing: Peering
   conflicts: Conflicts
+  /** Null: --connections is off. */
+  connections: OpenConnections | null
   /** Asks the links who has an address. */
   stations: Stations
   look: SecondLook
@@ -89,7 +94,7 @@ export async function openCluster(flags: SpeakerFlags, daemon: DaemonBase): Prom
   const place = { api, namespace, clock, log }
   const kube = openSource({ ...place, versions: new Versions(), wanted: wantedIn(namespace), random: Math.random })
   const { promise: fresh, resolve: onFresh } = Promise.withResolvers<void>()
-  const remembering = await openMemory(kube, { ...daemon, onFresh })
+  const remembering = await openMemory(kube, { ...daemon, onFresh, keepsPorts: flags.connections === 'find' })
   const stopping = new AbortController()
   const { signal } = stopping
   const installation = new Installation({ ...place, signal })
@@ -129,6 +134,7 @@ export async function openCluster(flags: SpeakerFlags, daemon: DaemonBase): Prom
     complain: (why) => supervise('reporting a file', complain(why, { ...place, node, podName, search })),
     recall: () => recall(place),
     isRemoved: () => isDaemonSetDeleted({ ...place, podName }),
+    isLast: () => isLastWith('connections', { ...place, podName }),
     tookBareOpen: (peer) => tookBareOpen(peer, place),
     report,
   }
@@ -184,10 +190,10 @@ function checkNode(parts: Reported, reports: Reports): NodeCheck {
   return check
 }
 
-type Memory = Pick<DaemonBase, 'directory' | 'log'> & Readonly<{ onFresh(): void }>
+type Memory = Pick<DaemonBase, 'directory' | 'log'> & Readonly<{ onFresh(): void; keepsPorts: boolean }>
 
 /** The source of all objects. With a run directory it keeps them for a restart without an API server. */
-async function openMemory(kube: KubeSource, { directory, log, onFresh }: Memory): Promise<ObjectSource> {
+async function openMemory(kube: KubeSource, { directory, log, onFresh, keepsPorts }: Memory): Promise<ObjectSource> {
   const place = directory.usable ? directory.path : null
   if (!directory.usable)
     log.warn('the last known state stays in memory: a restart will need the API server', { error: directory.why })
@@ -198,6 +204,7 @@ async function openMemory(kube: KubeSource, { directory, log, onFresh }: Memory)
     log,
     isAway: () => !kube.connection.up,
     onFresh,
+    keepsPorts,
   })
 }
 

@@ -12,6 +12,7 @@ import { whenUsable } from '../daemon/usable-files.ts'
 import type { SpeakerFlags } from '../flags/daemon-flags.ts'
 import type { Orders } from '../listeners/orders.ts'
 import type { Reported, SpeakerEnvironment } from './cluster.ts'
+import { openConnections } from './connections/open-connections.ts'
 import { speakerDocuments } from './documents.ts'
 import { Conflicts } from './layer2/conflicts.ts'
 import { readExcludedInterfaces } from './layer2/exclude-interfaces.ts'
@@ -19,7 +20,12 @@ import { openResponder } from './layer2/open-responder.ts'
 import { openLook } from './look/open-look.ts'
 import { openStations } from './look/open-stations.ts'
 import { whoHas } from './look/who-has.ts'
-import { registerLookMetrics, registerRingMetrics, registerSpeakerMetrics } from './metrics.ts'
+import {
+  registerConnectionMetrics,
+  registerLookMetrics,
+  registerRingMetrics,
+  registerSpeakerMetrics,
+} from './metrics.ts'
 import { openPermits } from './permits.ts'
 import { nodeDiscovery } from './ring/discovery.ts'
 import { membersDocument } from './ring/members-document.ts'
@@ -64,6 +70,7 @@ function show(parts: Reported, { api }: SpeakerEnvironment, { readiness, metrics
   registerSpeakerMetrics(metrics, view)
   if (membership) registerRingMetrics(metrics, view.node, membership.ring)
   registerLookMetrics(metrics, parts.look)
+  if (parts.connections) registerConnectionMetrics(metrics, parts.connections)
   registerClientMetrics(metrics, view)
   registerPeerMetrics(metrics, peers)
   const documents = speakerDocuments({ view, history, members: () => membersDocument(view, membership), peers })
@@ -72,7 +79,7 @@ function show(parts: Reported, { api }: SpeakerEnvironment, { readiness, metrics
 
 /** Announces, and withdraws at the end. The stop may come while the start waits for the API server. */
 function announcing(
-  { speaker, look }: Reported,
+  { speaker, look, connections }: Reported,
   reporting: Startable | undefined,
   { log, readiness }: DaemonBase,
 ): Startable {
@@ -92,7 +99,7 @@ function announcing(
     isStopping = true
     look.stop()
     await reporting?.stop() // otherwise each restart would cause events
-    await speaker.stop()
+    await (connections ? connections.stop(() => speaker.stop()) : speaker.stop())
   }
   return { start, stop }
 }
@@ -115,7 +122,8 @@ async function readSettings(flags: SpeakerFlags, log: Log): Promise<Settings> {
 }
 
 async function openParts(flags: SpeakerFlags, environment: Configured, log: Log): Promise<Reported> {
-  const { namespace, source, discover, recall, isRemoved, tookBareOpen, excludeInterfaces, config } = environment
+  const { namespace, source, discover, recall, isRemoved, isLast, tookBareOpen, excludeInterfaces, config } =
+    environment
   const node = flags['node-name']
   const bgp = peeringFlags(flags)
   const repeatS = flags['gratuitous-arp-interval']
@@ -131,6 +139,8 @@ async function openParts(flags: SpeakerFlags, environment: Configured, log: Log)
   routing.onReadings(() => membership?.ring.say({ unheard: isUnheard([...routing.readings.peers()]) }))
   const conflicts = new Conflicts({ node, clock, log, isMember: (mac) => membership?.ring.hasMac(mac) ?? false })
   responder.onConflict((conflict) => conflicts.seen(conflict))
+  const { connections: mode, 'connections-socket': socketPath } = flags
+  const connections = mode === 'off' ? null : openConnections({ ...common, mode, socketPath, membership, isLast })
   const speaker = new Speaker({
     source,
     responder,
@@ -138,6 +148,7 @@ async function openParts(flags: SpeakerFlags, environment: Configured, log: Log)
     membership,
     routing,
     conflicts,
+    finder: connections?.finder,
     permits: openPermits({ clock, bootMs, log }),
     recall,
     log,
@@ -152,7 +163,7 @@ async function openParts(flags: SpeakerFlags, environment: Configured, log: Log)
   // The kernel knows the Nodes that the ring looks for, before anybody has asked for them.
   const isSought = (mac: string) => membership?.ring.absent().some((ip) => macOf(ip) === mac) ?? false
   conflicts.leaveUnsaid((mac) => stations.isNoStranger(mac) || isSought(mac))
-  return { speaker, membership, routing, conflicts, stations, look, links, excludeInterfaces }
+  return { speaker, membership, routing, conflicts, connections, stations, look, links, excludeInterfaces }
 }
 
 /**

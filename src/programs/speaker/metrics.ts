@@ -2,6 +2,7 @@
 /** The speaker's own metrics, with MetalLB's names: what this node announces, and what it answered. */
 import type { Sample } from '../../lib/metric.ts'
 import type { Metrics } from '../../lib/metrics.ts'
+import type { OpenConnections } from './connections/open-connections.ts'
 import { PROTOCOLS } from './decisions.ts'
 import type { SecondLook } from './look/second-look.ts'
 import type { Ring } from './ring/ring.ts'
@@ -45,6 +46,19 @@ export function registerLookMetrics(metrics: Metrics, look: Pick<SecondLook, 're
   metrics
     .gauge('metallb_layer2_address_trouble', 'Always 1; the labels name an address with wrong answers.', ['ip', 'code'])
     .readFrom(() => [...look.report().flaws].map(([ip, { code }]) => [{ ip, code }, 1]))
+}
+
+/** Registers what the rules of the program `connections` have counted on this node. */
+export function registerConnectionMetrics(metrics: Metrics, { counters, fault }: OpenConnections): void {
+  metrics
+    .gauge('metallb_connections_program_up', 'Whether the program connections writes the rules of this node.', [])
+    .readFrom(() => [[{}, Number(fault() === null)]])
+  metrics
+    .counter('metallb_connections_found_total', 'Connections of this node whose packets came by another node.', [])
+    .readFrom(() => [[{}, counters().found]])
+  metrics
+    .counter('metallb_connections_packets_total', 'Packets of unknown connections, by result.', ['result'])
+    .readFrom(() => (['passed', 'limited', 'blocked'] as const).map((result) => [{ result }, counters()[result]]))
 }
 
 function* announced({ node, decisions }: SpeakerView): Generator<Sample<'service' | 'protocol' | 'node' | 'ip'>> {

@@ -26,6 +26,7 @@ import type { World } from '../../plan/world.ts'
 import { Configuration } from '../daemon/configuration.ts'
 import { ProblemLog } from '../daemon/problem-log.ts'
 import { Catalog, type Known } from './catalog.ts'
+import type { Finder } from './connections/finder.ts'
 import { Decisions, PROTOCOLS, type Protocol } from './decisions.ts'
 import { DrainReport } from './drain-report.ts'
 import { type ConflictReadings, NO_CONFLICTS } from './layer2/conflicts.ts'
@@ -60,6 +61,8 @@ export type SpeakerOptions = Readonly<{
   routing?: Routing
   /** Without it no Service of a strict GlobalService is announced. */
   permits?: Permits
+  /** Without it no connections are kept. */
+  finder?: Finder | undefined
   /** Other stations that claim addresses announced here. */
   conflicts?: ConflictReadings & Pick<SpeakerObserver, 'planned'>
 }>
@@ -113,6 +116,7 @@ export class Speaker {
     responder.onSuspended((pausedMs) => supervise('planning after a pause', this.#replan(pausedMs)))
     membership?.onChange(() => this.#membersChanged())
     options.permits?.onChange((key) => this.#planAgain([key]))
+    options.finder?.onChange(() => this.#planAgain(this.#catalog.keys()))
     routing?.onChange(() => {
       this.#worldStale = true
       this.#loop.poke()
@@ -144,6 +148,8 @@ export class Speaker {
     await Promise.all([this.recall(), membership?.join()])
     this.#hasJoined = true
     this.#membersChanged()
+    await this.#loop.idle()
+    await this.#options.finder?.written
     await this.#loop.idle()
     await membership?.claimed()
   }
@@ -271,6 +277,8 @@ export class Speaker {
       this.#plan(key, this.#world)
       yield
     }
+    if (this.#hasJoined) this.#options.finder?.settled(this.#world)
+    if (this.#options.finder?.isReady === false) return
     if (this.#confirmWanted) {
       this.#confirmWanted = false
       this.#options.responder.confirm()
@@ -349,7 +357,7 @@ export class Speaker {
   }
 
   #plan(key: string, world: World): void {
-    const { membership, routing } = this.#options
+    const { membership, routing, finder } = this.#options
     const responder = membership?.claims ?? this.#options.responder
     const known = this.#catalog.get(key)
     this.#options.permits?.follow(key, known?.service.annotations[FLEET_PERMITS])
@@ -357,11 +365,14 @@ export class Speaker {
       responder.set(key, [])
       routing?.set(key, [])
       this.#planner.forget(key)
+      finder?.forget(key)
       for (const decisions of Object.values(this.#decisions)) decisions.gone(key)
       this.#tell({ key, uid: '', l2: null, bgp: null, gate: null })
       return
     }
     const { l2, bgp } = this.#planner.plan(known, world)
+    finder?.planned(known, { l2, bgp }, world)
+    if (finder?.isReady === false) return
     responder.set(key, l2.announce ? l2.claims : [])
     routing?.set(key, bgp?.announce ? bgp.routes : [])
     // The sessions get all routes; the log and the observers leave out peers that cannot have a session.

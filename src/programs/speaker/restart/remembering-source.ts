@@ -37,6 +37,8 @@ export type RememberingOptions = Readonly<{
   lastState: LastState | null
   /** Whether the file may contain passwords and keys, because it is in memory. */
   storesSecrets: boolean
+  /** Whether Services keep their ports, which only the search for connections needs. */
+  keepsPorts?: boolean
   clock: Clock
   log: Log
   /** Whether the API server is away, as far as is known. */
@@ -68,7 +70,11 @@ export class RememberingSource implements ObjectSource {
 
   async start(listener: ObjectListener): Promise<void> {
     const started = this.#source.start({
-      onEvents: (events) => this.#take(events.map(trimmed), listener),
+      onEvents: (events) =>
+        this.#take(
+          events.map((event) => trimmed(event, this.#options)),
+          listener,
+        ),
       onProblems: (problems) => listener.onProblems(problems),
     })
     await within(this.#options.clock, GRACE_MS, started)
@@ -190,8 +196,8 @@ export class RememberingSource implements ObjectSource {
 }
 
 /** Every node has every Service of the cluster, in memory and in the file. */
-function trimmed({ type, object }: ObjectEvent): ObjectEvent {
-  return { type, object: object.kind === 'Service' ? keptBySpeaker(object) : object }
+function trimmed({ type, object }: ObjectEvent, { keepsPorts }: RememberingOptions): ObjectEvent {
+  return { type, object: object.kind === 'Service' ? keptBySpeaker(object, { keepsPorts }) : object }
 }
 
 /** Enough to report that the object is gone. */

@@ -7,7 +7,8 @@
  *   u8 kind · u16 length · value    any number of them; unknown kinds are skipped
  *
  *   1 flags     u8: 1 announces (otherwise it is still starting) · 4 mute on Layer 2 · 8 drained ·
- *               16 no BGP session · 32 its election knows carriers, networks and the taint out-of-service
+ *               16 no BGP session · 32 its election knows carriers, networks and the taint out-of-service ·
+ *               64 its node has the rules that find connections
  *   2 version   text
  *   3 watch     u16 port on which it is watched
  *   4 gates     states of health gates, as in gate-states.ts
@@ -43,6 +44,8 @@ export type Metadata = Readonly<{
   drained: boolean
   /** It has BGP peers, and a session with none of them. */
   unheard: boolean
+  /** Its node has the rules that pass on a packet of an unknown connection. */
+  finds?: boolean
   version: string
   /** 0: it is not watched. */
   watchPort: number
@@ -88,6 +91,7 @@ const MUTE = 4
 const DRAINED = 8
 const UNHEARD = 16
 const KNOWS_NETWORKS = 32
+const FINDS = 64
 const IPV6 = 128
 
 /**
@@ -109,7 +113,7 @@ export function encodeMetadata(metadata: Metadata): Uint8Array {
     }
     if (value.length > 0) out.push(kind, value.length >> 8, value.length & 0xff, ...value)
   }
-  put(KINDS.flags, [[flags | (networks ? KNOWS_NETWORKS : 0)]])
+  put(KINDS.flags, [[flags | (networks ? KNOWS_NETWORKS : 0) | (metadata.finds ? FINDS : 0)]])
   put(KINDS.version, [[...new TextEncoder().encode(version).subarray(0, 64)]])
   put(KINDS.watch, [[watchPort >> 8, watchPort & 0xff]])
   put(KINDS.start, [[...fromHex(start)]])
@@ -157,6 +161,7 @@ function parse(bytes: Uint8Array): Metadata | null {
     mute: (flags & MUTE) !== 0,
     drained: (flags & DRAINED) !== 0,
     unheard: (flags & UNHEARD) !== 0,
+    ...((flags & FINDS) !== 0 && { finds: true }),
     version: text(field('version')).replaceAll(/[^\w.+-]/g, ''),
     watchPort: field('watch').length < 2 ? 0 : word(field('watch'), 0),
     start: toHex(field('start')),

@@ -1,0 +1,161 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Whom a node asks for a connection that it does not know (docs/guides/connections.md). Only the node at which a connection
+ * began knows it. A packet is passed on three times at most, and each node chooses the next one by its own view.
+ *
+ * Layer 2: the nodes that answered before, the latest first. A restarted speaker does not know them, and asks the nodes
+ * that would answer after it. These have a memory of their own, and go on with it.
+ *
+ * BGP: up to four nodes that may announce form a ring. With more, a connection can be anywhere. Then the nodes
+ * beside this one are asked, because that is where a router moves flows when a next hop comes or goes (RFC 2992).
+ */
+import type { Family, Ip } from '../lib/ip.ts'
+import type { Endpoint } from '../model/endpoint.ts'
+import { matchesAny, type Selector } from '../model/selector.ts'
+import type { AnnouncedService } from '../model/service.ts'
+import { type Ballot, comesBefore, rankingOf } from './election.ts'
+import { holdingOf } from './eligibility.ts'
+import { surveyL2 } from './l2.ts'
+import type { NodeSegment, SegmentNode } from './segment.ts'
+import type { Site, World } from './world.ts'
+
+/** The most nodes that see a packet, the first one included. */
+export const MOST_TRIES = 4
+
+/** Up to this number of nodes, each of them follows who answers. */
+const FEW = 64
+/** Among more nodes, only the first ones in the order of the address do. The others are never asked, and do not ask. */
+const NEAR = 8
+
+/** `owners`: as the last plan of the Service left them. `answers`: this node answers for the Service on Layer 2. */
+export type SearchSite = Site &
+  Readonly<{ segments: Readonly<Record<Family, NodeSegment>>; owners: readonly string[]; answers: boolean }>
+
+/** `ask[n]` gets a packet that was passed on n times before. It has three nodes or none, and never this node. */
+export type Search = Readonly<{ ip: Ip; ask: readonly SegmentNode[] }>
+
+/** `owners`: the nodes that have answered for the Service on Layer 2, the latest first. Keep them for the next plan. */
+export type SearchPlan = Readonly<{ searches: readonly Search[]; owners: readonly string[] }>
+
+const NO_SEARCH: SearchPlan = { searches: [], owners: [] }
+
+/** For each address of the Service, the nodes that `node` asks. An address is left out if `node` has no segment of its family. */
+export function planSearch(service: AnnouncedService, endpoints: readonly Endpoint[], site: SearchSite): SearchPlan {
+  const { world, node } = site
+  const holding = holdingOf(service, world.model)
+  if (!holding.ok) return NO_SEARCH
+  const { l2, bgp } = advertisementsOf(service, holding.pool.name, world)
+  if (l2.length + bgp.length === 0) return NO_SEARCH
+  const pods = service.externalTrafficPolicy === 'Local' ? nodesOf(endpoints) : null
+  const ballot = { ads: l2, ip: holding.ip }
+  const follows = site.answers || (l2.length > 0 && isNear(node, pods ?? world.speakers, ballot))
+  const elect = () => (site.answers ? node : surveyL2(service, endpoints, world).announcer?.node)
+  const owners = follows ? ownersAfter(site.owners, elect()).filter((name) => pods?.has(name) !== false) : []
+  const isBarred = (name: string) => !world.ignoreExcludeLabel && world.model.nodes.get(name)?.excluded === true
+  const isSelected = (name: string) => [...l2, ...bgp].some(({ nodes }) => nodes.has(name)) && !isBarred(name)
+  const searches = [...holding.ips.values()].flatMap((ip) => {
+    const segment = site.segments[ip.family]
+    const me = segment.get(node)
+    if (!me) return []
+    if (!follows && bgp.length === 0) return { ip, ask: [] }
+    const able = pods ? segment.among(pods.values().filter(isSelected)) : segment.selectedBy(l2, bgp, isBarred)
+    const inSegment = (names: readonly string[]) => names.flatMap((name) => segment.get(name) ?? [])
+    const ranked = () => inSegment(rankingOf({ ...ballot, candidates: able.map(({ name }) => name) }))
+    const scene = { me, segment, able, owners: inSegment(owners), ranked }
+    return { ip, ask: bgp.length > 0 ? askByBgp(scene) : askOnLayer2(scene) }
+  })
+  return { searches, owners }
+}
+
+/** Whether `node` may answer soon. Among many nodes, a few hashes mostly say no. */
+function isNear(node: string, rivals: ReadonlySet<string>, ballot: Pick<Ballot, 'ads' | 'ip'>): boolean {
+  if (rivals.size <= FEW) return true
+  const isBefore = comesBefore(node, ballot)
+  let ahead = 0
+  for (const other of rivals) {
+    if (ballot.ads.some(({ nodes }) => nodes.has(other)) && isBefore(other) && ++ahead === NEAR) return false
+  }
+  return true
+}
+
+/** Keeps more nodes than are asked, since some of them lose their power. */
+function ownersAfter(before: readonly string[], owner: string | undefined): readonly string[] {
+  return owner === undefined ? before : [...new Set([owner, ...before])].slice(0, 2 * MOST_TRIES)
+}
+
+/** The advertisements of the pool that select the Service. */
+export function advertisementsOf({ labels }: AnnouncedService, pool: string, { model }: Pick<World, 'model'>) {
+  const selects = (ad: Readonly<{ serviceSelectors: readonly Selector[] }>) => matchesAny(ad.serviceSelectors, labels)
+  const routed = model.peers.length > 0 ? model.bgpByPool.get(pool) : undefined
+  return { l2: model.l2ByPool.get(pool)?.filter(selects) ?? [], bgp: routed?.filter(selects) ?? [] }
+}
+
+/** A Pod that ends, or is not ready, still has its connections. */
+function nodesOf(endpoints: readonly Endpoint[]): ReadonlySet<string> {
+  return new Set(endpoints.flatMap(({ nodeName }) => nodeName ?? []))
+}
+
+type Nodes = readonly SegmentNode[]
+
+type Scene = Readonly<{
+  me: SegmentNode
+  segment: NodeSegment
+  /** The nodes that may announce the Service, also if they are drained or their speaker is away. */
+  able: Nodes
+  /** The nodes that have answered on Layer 2 and may still have connections, the latest first. */
+  owners: Nodes
+  /** The able nodes in the order of the election, whoever is drained. */
+  ranked(): Nodes
+}>
+
+function askOnLayer2({ me, able, owners, ranked }: Scene): Nodes {
+  const known = owners.slice(0, MOST_TRIES)
+  const answers = known[0] === me
+  // Guesses cost a hash for each node. In a large cluster only the node that answers makes them.
+  const guesses = known.length < MOST_TRIES && (answers || able.length <= MOST_TRIES) ? ranked() : []
+  const likely = [...new Set([...known, ...guesses.slice(0, MOST_TRIES)])].slice(0, MOST_TRIES)
+  return passes(
+    likely.filter((node) => node !== me),
+    // The first of the others is the node that answers, which has looked already. If a packet comes back to that node,
+    // the likeliest one had no better idea.
+    (others) => (answers ? [0, 0, 1] : [0, 1, others - 1]),
+  )
+}
+
+function askByBgp({ me, segment, able, owners }: Scene): Nodes {
+  const row = able.length <= MOST_TRIES ? able : segment.staying(able)
+  const place = placeIn(row, me, segment)
+  const isOther = (node: SegmentNode | undefined): node is SegmentNode => node !== undefined && node !== me
+  if (row === able) {
+    const ring = [...row.slice(place), ...row.slice(0, place)].filter(isOther)
+    return passes(ring, () => [0, 0, 0])
+  }
+  const beside = (steps: number) => row.at((place + steps) % row.length)
+  const leaver = segment.leaving.values().find((node) => node !== me && able[placeIn(able, node, segment)] === node)
+  // Seen from the node at which the packet arrived: one to the left, one to the right, and two to the left.
+  return passes([beside(-1), beside(2), leaver ?? owners.find(isOther) ?? beside(-3)].filter(isOther), () => [0, 1, 2])
+}
+
+/**
+ * The three passes. `choose` gives their indexes among so many nodes that can ask on; one beyond the end means the last.
+ * The first of the other nodes takes the third pass.
+ */
+function passes(others: Nodes, choose: (count: number) => readonly number[]): Nodes {
+  const passing = others.filter(({ asksOn }) => asksOn)
+  const last = others.find(({ asksOn }) => !asksOn)
+  return choose(passing.length).flatMap((index, pass) => {
+    return (pass === 2 ? last : undefined) ?? passing[index] ?? passing.at(-1) ?? last ?? []
+  })
+}
+
+/** Where the node is, or would be, in a list that has the order of the segment. */
+function placeIn(nodes: Nodes, { name }: SegmentNode, segment: NodeSegment): number {
+  const place = segment.placeOf(name)
+  let [low, high] = [0, nodes.length]
+  while (low < high) {
+    const middle = (low + high) >> 1
+    if (segment.placeOf(nodes[middle]?.name ?? '') < place) low = middle + 1
+    else high = middle
+  }
+  return low
+}

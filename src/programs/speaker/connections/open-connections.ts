@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Connects the finder with the program `connections`, the ring and the end of the speaker. */
+import { ConnectionRules } from '../../../connections/client.ts'
+import type { ConnectionCounters } from '../../../connections/codec.ts'
+import { systemClock as clock, within } from '../../../lib/clock.ts'
+import { formatIp } from '../../../lib/ip.ts'
+import type { Log } from '../../../lib/log.ts'
+import type { Links } from '../../../lib/net.ts'
+import type { Node } from '../../../model/node.ts'
+import { openNetwork } from '../../../os/network.ts'
+import type { OpenMembership } from '../ring/open-membership.ts'
+import { decodeMetadata } from '../ring/ring-metadata.ts'
+import { isLive } from '../ring/ring-search.ts'
+import { Finder } from './finder.ts'
+import { Presence } from './presence.ts'
+
+export type ConnectionsOptions = Readonly<{
+  node: string
+  mode: 'reject' | 'find'
+  socketPath: string
+  links: Links
+  /** Without it every Node counts as having the program. */
+  membership: OpenMembership | null
+  /** Whether the next Pod on this node, if any, lacks the program. Unset: that cannot be known. */
+  isLast: (() => Promise<boolean>) | undefined
+  log: Log
+}>
+
+export type OpenConnections = Readonly<{
+  mode: ConnectionsOptions['mode']
+  finder: Finder
+  counters(): ConnectionCounters
+  /** Why the program writes no rules; null if it does. */
+  fault(): string | null
+  /** The listener is called when `fault` may have changed. */
+  onChange(listener: () => void): void
+  /** Runs `withdraw`. Afterwards the rules stay for the next speaker, or go if none follows. */
+  stop(withdraw: () => Promise<void>): Promise<void>
+}>
+
+/** Time limit for removing the rules. */
+const REMOVE_MS = 1000
+
+/** Never throws for a program that is missing: the speaker goes on without it, and tries again. */
+export function openConnections(options: ConnectionsOptions): OpenConnections {
+  const { node, mode, socketPath, links, membership, isLast, log } = options
+  const listeners: (() => void)[] = []
+  const fault = () => ('why' in rules.state ? rules.state.why : null)
+  let hasRules = false
+  let isEnding = false
+  const say = () =>
+    membership?.ring.say({ finds: mode === 'find' && hasRules && !isEnding && finder.obstacle === null })
+  const rules: ConnectionRules = new ConnectionRules({
+    socketPath,
+    clock,
+    onChange({ code }) {
+      // The rules outlive a program that has gone.
+      if (code === 'writing' || code === 'failing') hasRules = code === 'writing'
+      if (code === 'writing') log.info('the program "connections" has written its rules')
+      // Both containers start together, and either may be the first.
+      else if (code !== 'starting') log[finder.isReady ? 'warn' : 'info'](fault() ?? '')
+      say()
+      for (const listener of listeners) listener()
+    },
+  })
+  const presence = new Presence({
+    network: openNetwork(),
+    clock,
+    log,
+    isNode: (name) => finder.nodes?.has(name) ?? true,
+    onChange: () => finder.changed(),
+  })
+  const asksOn = (name: string) => (membership ? presence.asksOn(name) : true)
+  const finder: Finder = new Finder({ node, finds: mode === 'find', rules, links, asksOn, clock })
+  finder.onSurroundings(() => {
+    say()
+    if (membership) follow(membership, { node, presence, nodes: finder.nodes })
+  })
+  if (mode === 'find') membership?.onChange(() => follow(membership, { node, presence, nodes: finder.nodes }))
+  return {
+    mode,
+    finder,
+    counters: () => rules.counters,
+    fault,
+    onChange: (listener) => void listeners.push(listener),
+    async stop(withdraw) {
+      isEnding = (await isLast?.()) ?? false
+      say()
+      await withdraw()
+      presence.close()
+      if (isEnding) await within(clock, REMOVE_MS, rules.remove())
+      if (isEnding)
+        log.info('no speaker with the program "connections" follows on this node, so its rules were removed')
+      rules.close()
+    },
+  }
+}
+
+type Follower = Readonly<{ node: string; presence: Presence; nodes: ReadonlyMap<string, Node> | undefined }>
+
+function follow({ ring, config }: OpenMembership, { node, presence, nodes }: Follower): void {
+  const others = ring.members().filter((member) => member.name !== node && isLive(member))
+  const absent = new Set(ring.absent())
+  const unmanned = [...(absent.size > 0 && nodes ? nodes.values() : [])].flatMap(({ name, addresses }) => {
+    const address = addresses.map(formatIp).find((one) => absent.has(one))
+    return address === undefined ? [] : { name, at: { address, port: config.bind.port } }
+  })
+  presence.update(
+    others.map(({ name, address, port, meta }) => ({ name, at: { address, port }, metadata: decodeMetadata(meta) })),
+    unmanned,
+  )
+}

@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+/** What the links of this node say about the search for connections: whether it can work, and with which nodes. */
+import type { Family, Ip } from '../../../lib/ip.ts'
+import type { Link } from '../../../lib/net.ts'
+import type { Node } from '../../../model/node.ts'
+import { onLink } from '../routers/own-side.ts'
+
+/** Interfaces that betray a data plane in which conntrack does not know the connections of Services. */
+const OTHER_DATA_PLANES: ReadonlyMap<string, string> = new Map([
+  ['kube-ipvs0', 'kube-proxy is in IPVS mode'],
+  ['cilium_host', 'Cilium forwards with eBPF'],
+  ['bpfin.cali', 'Calico forwards with eBPF'],
+])
+
+/** A Node and its address on a link of this node. */
+export type LinkedNode = Readonly<{ name: string; address: Ip }>
+
+/** `obstacle`: why the search stays off on this node, as part of a sentence; then no nodes are listed. */
+export type SearchSurroundings = Readonly<Record<Family, readonly LinkedNode[]> & { obstacle: string | null }>
+
+/** The Nodes with an InternalIP on a link of `node`, itself included, in the order of their addresses. */
+export function surroundingsOf(
+  node: string,
+  nodes: ReadonlyMap<string, Node>,
+  links: readonly Link[],
+): SearchSurroundings {
+  const off = (obstacle: string) => ({ ipv4: [], ipv6: [], obstacle })
+  for (const { name } of links) {
+    const plane = OTHER_DATA_PLANES.get(name)
+    if (plane) return off(`${plane} (there is an interface ${name})`)
+  }
+  // A tunnel, such as WireGuard's, carries only packets for the addresses of its ends.
+  const wires = links.filter(({ mac, noArp, addresses }) => mac !== null && !noArp && addresses.length > 0)
+  const linked = (family: Family) => {
+    const found = [...nodes.values()].flatMap(({ name, addresses }) => {
+      const ip = addresses.find((one) => one.family === family && onLink(one, wires))
+      return ip ? { name, ip } : []
+    })
+    return found.toSorted((a, b) => Number(a.ip.bits - b.ip.bits)).map(({ name, ip }) => ({ name, address: ip }))
+  }
+  const [ipv4, ipv6] = [linked('ipv4'), linked('ipv6')]
+  const isAlone = nodes.size > 1 && [...ipv4, ...ipv6].every(({ name }) => name === node)
+  return isAlone ? off('no other node has its InternalIP in a network of this node') : { ipv4, ipv6, obstacle: null }
+}

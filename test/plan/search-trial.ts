@@ -1,0 +1,201 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Open connections to one Service through 30 random events, without packets. After each event the nodes hear of it one
+ * by one, and all connections are asked several times meanwhile. Each node plans with the real functions.
+ */
+import { planBgp } from '../../src/plan/bgp.ts'
+import { electL2 } from '../../src/plan/l2.ts'
+import { planSearch } from '../../src/plan/search.ts'
+import { NodeSegment } from '../../src/plan/segment.ts'
+import { randomOf } from '../fuzz/mutations.ts'
+import { bgpAd, l2Ad, node, peer, service, world } from './sample-world.ts'
+
+/** `bare`: so many nodes lack the program. `routed`: BGP, with a router that divides flows as Linux does (RFC 2992). */
+export type SearchTrial = Readonly<{
+  nodes: number
+  pods: number
+  policy: 'Cluster' | 'Local'
+  routed: boolean
+  bare: number
+  seeds: number
+}>
+
+/** Counts of questions. `elsewhere`: it arrived at a node that does not have the connection. */
+export type SearchTally = { asked: number; elsewhere: number; lost: number }
+
+type Trouble = 'drained' | 'speakerDead' | 'off'
+type Machine = {
+  name: string
+  isBare: boolean
+  trouble: Trouble | null
+  hasStarted: boolean
+  owners: readonly string[]
+  ask: string[]
+}
+type Pod = { on: Machine; isEnding: boolean }
+type Connection = Readonly<{ flow: number; holder: Machine; pod: Pod }>
+
+const EVENTS = 30
+const CONNECTIONS = 200
+/** The share of the connections that clients close and open again between two events. */
+const TURNOVER = 0.1
+const MOST_TROUBLED = 2
+
+export function trySearch(trial: SearchTrial): SearchTally {
+  const tally = { asked: 0, elsewhere: 0, lost: 0 }
+  for (let seed = 1; seed <= trial.seeds; seed++) new Run(trial, seed, tally).play()
+  return tally
+}
+
+class Run {
+  readonly #trial: SearchTrial
+  readonly #tally: SearchTally
+  readonly #random: () => number
+  readonly #service
+  readonly #machines: ReadonlyMap<string, Machine>
+  #pods: Pod[]
+  #connections: Connection[] = []
+  /** The nodes to which clients or the router send. */
+  #entries: Machine[] = []
+
+  constructor(trial: SearchTrial, seed: number, tally: SearchTally) {
+    this.#trial = trial
+    this.#tally = tally
+    this.#random = randomOf(seed)
+    this.#service = service({ ips: [`10.0.${seed >> 8}.${seed & 255}`], externalTrafficPolicy: trial.policy })
+    const machines = Array.from({ length: trial.nodes }, (_, at): Machine => {
+      return { name: `node-${at}`, isBare: at < trial.bare, trouble: null, hasStarted: false, owners: [], ask: [] }
+    })
+    this.#machines = new Map(machines.map((machine) => [machine.name, machine]))
+    this.#pods = Array.from({ length: trial.pods }, () => ({ on: this.#pick(machines), isEnding: false }))
+  }
+
+  play(): void {
+    for (let event = 0; event <= EVENTS; event++) {
+      this.#spread()
+      this.#ask({ isSettled: true })
+      this.#connections = this.#connections.filter(() => this.#random() > TURNOVER)
+      this.#fill()
+      if (this.#random() < 0.5) this.#changeNode()
+      else this.#changePod()
+      this.#pods = this.#pods.filter(({ on }) => on.trouble !== 'off')
+      if (this.#pods.every(({ isEnding }) => isEnding)) this.#addPod()
+    }
+  }
+
+  /** Half of the trouble hits a node that has connections. */
+  #changeNode(): void {
+    const all = [...this.#machines.values()]
+    const troubled = all.filter(({ trouble }) => trouble !== null)
+    if (this.#random() * MOST_TROUBLED < troubled.length) {
+      this.#pick(troubled).trouble = null
+      return
+    }
+    const machine = this.#pick(this.#random() < 0.5 && this.#entries.length > 0 ? this.#entries : all)
+    machine.trouble = this.#pick(['drained', 'speakerDead', 'off'] as const)
+    if (machine.trouble !== 'drained') Object.assign(machine, { hasStarted: false, owners: [] })
+    if (machine.trouble !== 'off') return
+    machine.ask = []
+    this.#connections = this.#connections.filter(({ holder }) => holder !== machine)
+  }
+
+  /** A rollout: a Pod comes, another ends, and is gone. */
+  #changePod(): void {
+    const ending = this.#pods.find(({ isEnding }) => isEnding)
+    if (ending) this.#pods = this.#pods.filter((pod) => pod !== ending)
+    else if (this.#pods.length > this.#trial.pods) this.#pick(this.#pods).isEnding = true
+    else this.#addPod()
+  }
+
+  #addPod(): void {
+    this.#pods.push({ on: this.#pick([...this.#machines.values()].filter(({ trouble }) => !trouble)), isEnding: false })
+  }
+
+  /** The nodes hear of the present state in a random order. Traffic follows each node as it hears. */
+  #spread(): void {
+    const { world: now, endpoints, segment } = this.#present()
+    const { owner } = electL2(this.#service, endpoints, now)
+    const running = [...this.#machines.values()].filter(({ name }) => now.speakers.has(name))
+    // A speaker that starts has its rules before the others hear of it.
+    const timed = running.map((one) => ({ one, at: one.hasStarted ? this.#random() : 0 }))
+    const shuffled = timed.toSorted((a, b) => a.at - b.at)
+    if (this.#trial.routed) this.#entries = this.#entries.filter((one) => running.includes(one))
+    for (const { one } of shuffled) {
+      const site = { world: now, node: one.name }
+      one.hasStarted = true
+      const segments = { ipv4: segment, ipv6: segment }
+      const plan = planSearch(this.#service, endpoints, {
+        ...site,
+        segments,
+        owners: one.owners,
+        answers: one.name === owner,
+      })
+      one.owners = plan.owners
+      one.ask = one.isBare ? [] : (plan.searches[0]?.ask.map(({ name }) => name) ?? [])
+      if (one.name === owner) this.#entries = [one]
+      if (this.#trial.routed) {
+        const { announce } = planBgp(this.#service, endpoints, site)
+        this.#entries = running.filter((each) => (each === one ? announce : this.#entries.includes(each)))
+      }
+      if (one.name === owner || this.#random() * running.length < 2) this.#ask({ isSettled: false })
+    }
+  }
+
+  #present() {
+    const all = [...this.#machines.values()]
+    const names = [...this.#machines.keys()]
+    const who = (...troubles: readonly (Trouble | null)[]) => all.filter(({ trouble }) => troubles.includes(trouble))
+    const namesOf = (some: readonly Machine[]) => new Set(some.map(({ name }) => name))
+    const ads = this.#trial.routed ? { bgp: [bgpAd(names)], peers: [peer('router', names)] } : { l2: [l2Ad(names)] }
+    const ring = { speakers: namesOf(who(null, 'drained')), drained: namesOf(who('drained')) }
+    const alive = who(null, 'drained', 'speakerDead').map(({ name, isBare }, at) => {
+      return { name, address: { family: 'ipv4', bits: BigInt(at) } as const, asksOn: !isBare }
+    })
+    return {
+      world: world({ nodes: names.map((name) => node(name)), ...ads }, ring),
+      endpoints: this.#pods.map(({ on, isEnding }) => ({ nodeName: on.name, canServe: !isEnding, addresses: 1 })),
+      segment: new NodeSegment(alive, (name) => this.#machines.get(name)?.trouble !== null),
+    }
+  }
+
+  #entryOf(flow: number): Machine | undefined {
+    return this.#entries[Math.floor(flow * this.#entries.length)]
+  }
+
+  #fill(): void {
+    for (let count = this.#connections.length; count < CONNECTIONS; count++) {
+      const flow = this.#random()
+      const holder = this.#entryOf(flow)
+      const pods = this.#pods.filter(
+        ({ on, isEnding }) => !isEnding && (this.#trial.policy === 'Cluster' || on === holder),
+      )
+      if (holder && holder.trouble !== 'off' && pods.length > 0)
+        this.#connections.push({ flow, holder, pod: this.#pick(pods) })
+    }
+  }
+
+  /** A packet to a node without power is sent again, so it breaks nothing until the nodes have settled. */
+  #ask({ isSettled }: Readonly<{ isSettled: boolean }>): void {
+    const living = new Set(this.#pods)
+    this.#connections = this.#connections.filter(({ flow, holder, pod }) => {
+      const entry = this.#entryOf(flow)
+      if (!living.has(pod)) return false
+      // Without the program a node breaks what it gets, as it does today. No choice of others can help that.
+      if (entry?.isBare && entry !== holder) return false
+      if (!entry || entry.trouble === 'off') return true
+      let at = entry
+      for (let pass = 0; pass < 3 && at !== holder; pass++) at = this.#machines.get(at.ask[pass] ?? '') ?? at
+      const isLost = at !== holder && (isSettled || at.trouble !== 'off')
+      this.#tally.asked++
+      if (entry !== holder) this.#tally.elsewhere++
+      if (isLost) this.#tally.lost++
+      return !isLost
+    })
+  }
+
+  #pick<One>(some: readonly One[]): One {
+    const one = some[Math.floor(this.#random() * some.length)]
+    if (one === undefined) throw new RangeError('there is nothing to choose from')
+    return one
+  }
+}
