@@ -56,7 +56,7 @@ bench-cluster: packages-test native ## Measure 2,000 and 10,000 Services, and a 
 	@tools/build-kubernetes >/dev/null
 	@test/bench-cluster/run $(BENCH)
 
-soak: packages-test native ## Run each test file in TESTS 20 times, half of them beside busy processes. Without TESTS: create and delete Services for an hour: nothing may grow, and for another hour: kubectl diff shows nothing; run speakers beside busy processes, and without an API server; play fleet-demo ten times (SOAK_SECONDS=3600, SOAK_BUSY_SECONDS=600)
+soak: packages-test native ## Run each test file in TESTS 20 times, half of them beside busy processes. Without TESTS: create and delete Services for an hour: nothing may grow, and for another hour: kubectl diff shows nothing; run speakers beside busy processes, and without an API server; keep open connections through ten series of events; play fleet-demo ten times (SOAK_SECONDS=3600, SOAK_BUSY_SECONDS=600)
 ifdef TESTS
 	@node tools/repeat.ts $(TESTS)
 else
@@ -66,6 +66,7 @@ else
 	@node test/bench/failover-soak.ts
 	@node test/bench/bfd-soak.ts
 	@node test/failures/measure.ts
+	@CONNECTION_SEEDS=10 node --test test/cluster-whole/connections.long.test.ts
 	@for run in 1 2 3 4 5 6 7 8 9 10; do node lab/fleet/demo.ts || exit 1; done
 endif
 

@@ -7,10 +7,13 @@ import { createSocket } from 'node:dgram'
 import { Resolver } from 'node:dns'
 import http from 'node:http'
 import type { LookupFunction } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
 
 export type Answer = { ok: true; body: string } | { ok: false; reason: string }
 export type Question =
   | { id: number; type: 'fetch'; url: string; timeoutMs: number }
+  /** Starts the download, unless it runs, and answers with the number of its bytes when `moreBytes` more have come. */
+  | { id: number; type: 'download'; url: string; moreBytes: number }
   /** Sends one datagram that nobody expects: all it does is make the kernel ask who has this address. */
   | { id: number; type: 'poke'; ip: string }
 
@@ -42,6 +45,25 @@ function fetchOnce(url: string, timeoutMs: number): Promise<Answer> {
   return promise
 }
 
+const STALLED_MS = 5000
+const downloads = new Map<string, { bytes: number; fault: string | null }>()
+
+async function download(url: string, moreBytes: number): Promise<Answer> {
+  const state = downloads.get(url) ?? { bytes: 0, fault: null }
+  if (!downloads.has(url)) {
+    downloads.set(url, state)
+    const fail = (error: Error) => (state.fault ??= error.message)
+    const request = http.get(url, { agent: false, timeout: STALLED_MS }, (response) => {
+      response.on('data', (bytes: Buffer) => (state.bytes += bytes.length)).on('error', fail)
+      response.on('end', () => fail(new Error('it has ended')))
+    })
+    request.on('timeout', () => request.destroy(new Error(`nothing came for ${STALLED_MS} ms`))).on('error', fail)
+  }
+  const wanted = state.bytes + moreBytes
+  while (state.fault === null && state.bytes < wanted) await sleep(10)
+  return state.fault === null ? { ok: true, body: String(state.bytes) } : { ok: false, reason: state.fault }
+}
+
 function poke(ip: string): Promise<Answer> {
   const { promise, resolve } = Promise.withResolvers<Answer>()
   const socket = createSocket('udp4')
@@ -52,8 +74,12 @@ function poke(ip: string): Promise<Answer> {
   return promise
 }
 
+function answerTo(question: Question): Promise<Answer> {
+  if (question.type === 'download') return download(question.url, question.moreBytes)
+  return question.type === 'fetch' ? fetchOnce(question.url, question.timeoutMs) : poke(question.ip)
+}
+
 process.on('message', (question: Question) => {
-  const answer = question.type === 'fetch' ? fetchOnce(question.url, question.timeoutMs) : poke(question.ip)
-  void answer.then((found) => process.send?.({ id: question.id, ...found }))
+  void answerTo(question).then((found) => process.send?.({ id: question.id, ...found }))
 })
 process.on('disconnect', () => process.exit())

@@ -49,6 +49,11 @@ export class Host {
     return await this.#ask({ type: 'fetch', url, timeoutMs })
   }
 
+  /** Starts a download, unless it runs. When so many more bytes have come, the answer has the number of all. */
+  async download(url: string, moreBytes: number): Promise<Answer> {
+    return await this.#ask({ type: 'download', url, moreBytes })
+  }
+
   /** Makes the host's kernel resolve an address of its link. */
   async poke(ip: string): Promise<Answer> {
     return await this.#ask({ type: 'poke', ip })

@@ -29,9 +29,15 @@ export type Stage = Readonly<{
   speakers: Program[]
   /** Not started yet. */
   uplinks: readonly Uplink[]
+  /** Each node has the program `connections`, and its speaker runs with --connections=find. */
+  finds: boolean
 }>
 
-export type StageOptions = Readonly<{ broken?: Breakable | undefined; routers?: UplinkKind | undefined }>
+export type StageOptions = Readonly<{
+  broken?: Breakable | undefined
+  routers?: UplinkKind | undefined
+  finds?: boolean
+}>
 
 const ROOT = join(import.meta.dirname, '..')
 export const BASICS = join(ROOT, 'examples', 'basics')
@@ -45,7 +51,10 @@ const NO_SESSIONS = 'table ip firewall { chain out { type filter hook output pri
 const READY_MS = 20_000
 
 /** Builds everything, with one component switched off if asked. Resolves when all that is on is ready. */
-export async function buildStage(directory: string, { broken, routers }: StageOptions = {}): Promise<Stage> {
+export async function buildStage(
+  directory: string,
+  { broken, routers, finds = false }: StageOptions = {},
+): Promise<Stage> {
   const manifests = join(directory, 'manifests')
   mkdirSync(manifests)
   apply(join(BASICS, 'machines.yaml'), manifests)
@@ -57,7 +66,8 @@ export async function buildStage(directory: string, { broken, routers }: StageOp
   const uplinks = await prepareUplinks(others.slice(NODES.length), nodes, routers)
   const neighbors = new Neighbors(client)
   const controller = new Program({ name: 'controller', command: controllerCommand(manifests) }, directory)
-  const speakers = nodes.map((host) => speakerOn(host, { directory, manifests }))
+  if (finds) for (const host of nodes) connectionsOn(host, directory)
+  const speakers = nodes.map((host) => speakerOn(host, { directory, manifests, finds }))
   const backends = nodes.map(
     (host) => new Program({ name: `pods-${host.name}`, host, command: podsCommand(pods, host) }, directory),
   )
@@ -67,7 +77,7 @@ export async function buildStage(directory: string, { broken, routers }: StageOp
   if (broken === 'responder') for (const speaker of speakers) speaker.signal('SIGSTOP')
   if (broken === 'sessions') await Promise.all(nodes.map((node) => node.run(['nft', '-f', '-'], NO_SESSIONS)))
   if (broken !== 'forwarding') startForwarding(nodes, manifests)
-  return { directory, manifests, client, nodes, neighbors, controller, speakers, uplinks }
+  return { directory, manifests, client, nodes, neighbors, controller, speakers, uplinks, finds }
 }
 
 /** Starts the speakers anew that have ended; resolves to the names of their nodes when they are ready. */
@@ -78,8 +88,24 @@ export async function reviveSpeakers({ nodes, speakers, ...place }: Stage): Prom
   return ended.map(({ name }) => name)
 }
 
-function speakerOn(host: Host, { directory, manifests }: Pick<Stage, 'directory' | 'manifests'>): Program {
-  return new Program({ name: `speaker-${host.name}`, host, command: speakerCommand(manifests, host) }, directory)
+function speakerOn(
+  host: Host,
+  { directory, manifests, finds }: Pick<Stage, 'directory' | 'manifests' | 'finds'>,
+): Program {
+  const finding = finds ? ['--connections=find', `--connections-socket=${socketOf(host, directory)}`] : []
+  const command = [...speakerCommand(manifests, host), ...finding]
+  return new Program({ name: `speaker-${host.name}`, host, command }, directory)
+}
+
+/** CAP_NET_ADMIN is all that this program may have. */
+function connectionsOn(host: Host, directory: string): Program {
+  const capabilities = ['setpriv', '--bounding-set', '-all,+net_admin', '--inh-caps', '-all,+net_admin']
+  const command = [...capabilities, join(ROOT, 'build/native/connections'), `--socket=${socketOf(host, directory)}`]
+  return new Program({ name: `connections-${host.name}`, host, command }, directory)
+}
+
+function socketOf({ name }: Host, directory: string): string {
+  return join(directory, `connections-${name}.socket`)
 }
 
 /** The node that has this MAC address. */

@@ -5,6 +5,7 @@ import { apply, remove } from './manifests.ts'
 import { addressOf, announcerOf, answererOf, pageAt, refusalOf, refusedAt, silence } from './observe.ts'
 import type { Step, Tell } from './play.ts'
 import { BASICS, FULL, nodeOf, SHARE, type Stage } from './stage.ts'
+import { download, drainUnderDownload } from './story-connections.ts'
 import { notObserved } from './wait.ts'
 
 const ADDRESS = '192.168.1.240'
@@ -16,6 +17,8 @@ export const LAYER2_STORY: readonly Step<Stage>[] = [
   { name: 'one node answers for it', play: askForAddress },
   { name: 'a request reaches the Pods', play: requestPages },
   { name: 'its node dies, another answers', play: killOwner },
+  { name: 'a download outlives a crash', play: followDownload },
+  { name: 'a download outlives a drain', play: (stage, tell) => drainUnderDownload(stage, ADDRESS, tell) },
   { name: 'two Services share the address', play: shareAddress },
   { name: 'a third finds the pool full', play: fillPool },
   { name: 'a deleted Service stops', play: deleteSharer },
@@ -69,6 +72,7 @@ async function killOwner(stage: Stage, tell: Tell): Promise<string> {
   const before = await answererOf(stage, ADDRESS)
   const owner = nodeOf(stage, before)
   const speaker = stage.speakers[stage.nodes.findIndex(({ name }) => name === owner)]
+  tell(`client: has ${await download(stage, ADDRESS, 'first')} of a download, which began at ${owner}`)
   const killedMs = performance.now()
   speaker?.signal('SIGKILL')
   tell(`killed: the speaker of ${owner}, which has no time to say so`)
@@ -81,6 +85,12 @@ async function killOwner(stage: Stage, tell: Tell): Promise<string> {
   const { pod } = await pageAt(stage, `${ADDRESS}:80`)
   tell(`client: GET http://${ADDRESS}/ is answered by ${pod}`)
   return `${nodeOf(stage, mac)} announced it ${ms} ms after ${owner} was gone`
+}
+
+async function followDownload(stage: Stage, tell: Tell): Promise<string> {
+  const size = await download(stage, ADDRESS, 'first')
+  tell(`client: the download goes on through the node whose speaker is dead: ${size}`)
+  return `it began before the speaker died, and has ${size} now`
 }
 
 async function shareAddress(stage: Stage, tell: Tell): Promise<string> {

@@ -15,6 +15,8 @@ import { containerdConfig, kubeletConfig, type NodePlan, networkConfig } from '.
 /** Where the programs are, and the kubeconfigs that they are given. */
 export type NodeTools = Readonly<{ components: string; kubeletConfig: string; proxyConfig: string }>
 
+export type ProxyMode = 'nftables' | 'iptables'
+
 const START_MS = 30_000
 const KILLED_MS = 10_000
 /** kube-proxy would set these for the whole machine. */
@@ -25,6 +27,8 @@ export class ClusterNode {
   readonly plan: NodePlan
   readonly #tools: NodeTools
   #running: Child[] = []
+  #proxy: Child | undefined
+  #proxyMode: ProxyMode = 'nftables'
 
   constructor(host: Host, plan: NodePlan, tools: NodeTools) {
     this.host = host
@@ -64,7 +68,7 @@ export class ClusterNode {
   /** Starts kubelet and kube-proxy; the API server then learns of the node. */
   startKubelet(): void {
     const { name, host, plan } = this
-    const { components, kubeletConfig: kubeletAccess, proxyConfig } = this.#tools
+    const { components, kubeletConfig: kubeletAccess } = this.#tools
     writeFileSync(this.#file('kubelet.json'), kubeletConfig(plan))
     this.#start('kubelet', [
       join(components, 'kubelet'),
@@ -75,11 +79,23 @@ export class ClusterNode {
       `--hostname-override=${name}`,
       `--node-ip=${host.plan.address}`,
     ])
-    this.#start('kube-proxy', [
+    this.#startProxy()
+  }
+
+  /** Starts kube-proxy again, in another mode. It takes the rules of the mode before away. */
+  async switchProxy(mode: ProxyMode): Promise<void> {
+    this.#proxyMode = mode
+    await this.#proxy?.end('SIGTERM')
+    this.#startProxy()
+  }
+
+  #startProxy(): void {
+    const { components, proxyConfig } = this.#tools
+    this.#proxy = this.#start('kube-proxy', [
       join(components, 'kube-proxy'),
       `--kubeconfig=${proxyConfig}`,
-      `--hostname-override=${name}`,
-      '--proxy-mode=nftables',
+      `--hostname-override=${this.name}`,
+      `--proxy-mode=${this.#proxyMode}`,
       '--nodeport-addresses=primary',
       `--cluster-cidr=10.244.0.0/16`,
       ...LEAVE_CONNTRACK.map((setting) => `--conntrack-${setting}=0`),
@@ -98,6 +114,15 @@ export class ClusterNode {
       () => `processes of ${this.name} outlive its power: ${processesOf(this.plan.cgroup).join(', ')}`,
       KILLED_MS,
     )
+  }
+
+  /** Boots after `powerOff`: the images are still there, and no rule of nftables is. */
+  async powerOn(): Promise<void> {
+    this.#running = []
+    await this.host.run(['nft', 'flush', 'ruleset'])
+    await run(['ip', 'link', 'set', this.name, 'up'])
+    await this.startContainers([])
+    this.startKubelet()
   }
 
   /** For somebody who has to look at it. */

@@ -30,6 +30,11 @@ export async function nginxImage(directory: string, tag: string): Promise<string
   return await buildImage(directory, tag, ['-DPORT=80', join(import.meta.dirname, 'web.c')])
 }
 
+/** The server for connections that stay open. */
+export async function echoImage(directory: string): Promise<string> {
+  return await buildImage(directory, 'localhost/metallb-lab/echo:1')
+}
+
 /** Builds the image of a C program from nothing; without `source`, of the one beside this file. */
 async function buildImage(directory: string, tag: string, source?: readonly string[]): Promise<string> {
   const name = nameOf(tag)

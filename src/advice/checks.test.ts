@@ -107,6 +107,13 @@ const CASES: readonly Case[] = [
     found('reversePathFilter', 'eth1 is strict: run sysctl -w net.ipv4.conf.eth1.rp_filter=2'),
     [['reversePathFilter', 'Node n1', /^sysctl -w net\.ipv4\.conf\.eth1\.rp_filter=2$/]],
   ],
+  ['the search stays off', HEALTHY, found('connectionsOff', 'IPVS'), [['connectionsOff', 'Node n1', /^IPVS$/]]],
+  [
+    'the program that keeps connections is missing',
+    HEALTHY,
+    found('connectionsProgramMissing', 'no answer'),
+    [['connectionsProgramMissing', 'Node n1', /^no answer$/]],
+  ],
   [
     'a node in wrong hands has a command for another one',
     HEALTHY,

@@ -6,6 +6,7 @@ import { conditionOf } from '../lib/object.ts'
 import { textAt } from '../lib/unchecked.ts'
 import { OTHER_LOAD_BALANCER } from './codes.ts'
 import { type Finding, findingIn } from './finding.ts'
+import { unawareFindings } from './kept-connections.ts'
 import { strictArpFlaw } from './kube-proxy.ts'
 import { deadAmong, unreachedIn, writerOf } from './liveness.ts'
 import { CONDITION_PREFIX, NODE_CODES, type NodeCode, TORN_CODES } from './node-codes.ts'
@@ -111,6 +112,15 @@ export const CHECKS: readonly Check[] = [
   onNodes('nodes', 'the nodes have the interfaces that advertisements name', 'interfaceMissing'),
   onNodes('nodes', 'the interfaces for Layer 2 have a carrier', 'noCarrier'),
   onNodes('nodes', 'no node waits for its failback', 'nodeWaits'),
+  onNodes('nodes', 'nothing hinders the search for open connections', 'connectionsOff'),
+  {
+    group: 'nodes',
+    title: 'no node lacks the program that keeps connections',
+    find: (snapshot) => [
+      ...onNodes('nodes', '', 'connectionsProgramMissing').find(snapshot),
+      ...unawareFindings(snapshot.overview.connections),
+    ],
+  },
   { group: 'bgp sessions', title: 'all BGP sessions are established', find: findSessionsDown },
   {
     group: 'configuration',

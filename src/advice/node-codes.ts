@@ -22,6 +22,8 @@ export const NODE_CODES = {
   addressDark: 'error',
   addressConflict: 'error',
   proxyArp: 'warning',
+  connectionsOff: 'warning',
+  connectionsProgramMissing: 'warning',
 } as const satisfies Record<string, Finding['severity']>
 
 export type NodeCode = keyof typeof NODE_CODES

@@ -44,6 +44,8 @@ export type Overview = Readonly<{
   conflicts: readonly ConflictRow[] | null
   /** What the speakers hear when they ask the links for the addresses; absent if none is announced on Layer 2. */
   look?: LookSummary
+  /** The search for open connections; absent if it is not switched on. */
+  connections?: ConnectionsSummary
   /** Services that several clusters share; empty if no Service here is one of them. */
   globalServices: readonly GlobalServiceRow[] | null
 }>
@@ -73,6 +75,22 @@ export function lookText({ seen, wrong, unchecked, inside }: LookSummary): strin
   return Object.entries(parts)
     .flatMap(([words, count]) => (count === 0 ? [] : `${count} ${words}`))
     .join(', ')
+}
+
+export type ConnectionsSummary = Readonly<{
+  /** Connections that were found on another node, since the nodes have their rules. Up to ten seconds old. */
+  found: number
+  /** The number of nodes that search. */
+  searching: number
+  /** The nodes with a speaker that do not. */
+  without: readonly string[]
+  /** Those of them whose speaker runs without `--connections=find`. */
+  unaware: readonly string[]
+}>
+
+/** `kept on 3 of 3 nodes, 12 found on another node`. */
+export function connectionsText({ found, searching, without }: ConnectionsSummary): string {
+  return `kept on ${searching} of ${searching + without.length} nodes, ${found} found on another node`
 }
 
 export type HeldBackPart = Readonly<{

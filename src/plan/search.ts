@@ -48,7 +48,9 @@ export function planSearch(service: AnnouncedService, endpoints: readonly Endpoi
   if (l2.length + bgp.length === 0) return NO_SEARCH
   const pods = service.externalTrafficPolicy === 'Local' ? nodesOf(endpoints) : null
   const ballot = { ads: l2, ip: holding.ip }
-  const follows = site.answers || (l2.length > 0 && isNear(node, pods ?? world.speakers, ballot))
+  // The even spread may choose any node, and has each of them hold the whole election anyway.
+  const mayAnswer = () => world.spread !== undefined || isNear(node, pods ?? world.speakers, ballot)
+  const follows = site.answers || (l2.length > 0 && mayAnswer())
   const elect = () => (site.answers ? node : surveyL2(service, endpoints, world).announcer?.node)
   const owners = follows ? ownersAfter(site.owners, elect()).filter((name) => pods?.has(name) !== false) : []
   const isBarred = (name: string) => !world.ignoreExcludeLabel && world.model.nodes.get(name)?.excluded === true

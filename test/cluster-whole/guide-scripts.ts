@@ -41,13 +41,17 @@ metadata: { name: first-pool, namespace: metallb-system }
 `
 
 /** Starts BIRD on the client, for sessions with the nodes of these addresses. */
-export async function startClientRouter(scene: Scene, nodes: readonly string[]): Promise<Bird> {
+export async function startClientRouter(
+  scene: Scene,
+  nodes: readonly string[],
+  extra: readonly string[] = [],
+): Promise<Bird> {
   const directory = join(scene.directory, 'router')
   mkdirSync(directory)
   const router = new Bird({ host: scene.client, directory, name: 'router' })
   const neighbors = nodes.map((address) => {
     return { address, localAddress: CLIENT, remoteAs: 64_500, families: ['ipv4'], isPassive: true } as const
   })
-  await router.start({ asn: 64_501, routerId: CLIENT, neighbors })
+  await router.start({ asn: 64_501, routerId: CLIENT, neighbors, extra })
   return router
 }

@@ -41,6 +41,8 @@ const CONNECTIONS = 200
 const TURNOVER = 0.1
 const MOST_TROUBLED = 2
 
+const namesOf = (some: readonly Machine[]) => new Set(some.map(({ name }) => name))
+
 export function trySearch(trial: SearchTrial): SearchTally {
   const tally = { asked: 0, elsewhere: 0, lost: 0 }
   for (let seed = 1; seed <= trial.seeds; seed++) new Run(trial, seed, tally).play()
@@ -145,7 +147,6 @@ class Run {
     const all = [...this.#machines.values()]
     const names = [...this.#machines.keys()]
     const who = (...troubles: readonly (Trouble | null)[]) => all.filter(({ trouble }) => troubles.includes(trouble))
-    const namesOf = (some: readonly Machine[]) => new Set(some.map(({ name }) => name))
     const ads = this.#trial.routed ? { bgp: [bgpAd(names)], peers: [peer('router', names)] } : { l2: [l2Ad(names)] }
     const ring = { speakers: namesOf(who(null, 'drained')), drained: namesOf(who('drained')) }
     const alive = who(null, 'drained', 'speakerDead').map(({ name, isBare }, at) => {

@@ -14,7 +14,12 @@ import { registerClientMetrics } from '../../src/programs/daemon/client-metrics.
 import type { DaemonName } from '../../src/programs/daemon/daemon.ts'
 import { registerFleetMetrics } from '../../src/programs/fleet/metrics.ts'
 import { registerProcessMetrics } from '../../src/programs/listeners/process-metrics.ts'
-import { registerLookMetrics, registerRingMetrics, registerSpeakerMetrics } from '../../src/programs/speaker/metrics.ts'
+import {
+  registerConnectionMetrics,
+  registerLookMetrics,
+  registerRingMetrics,
+  registerSpeakerMetrics,
+} from '../../src/programs/speaker/metrics.ts'
 import { registerPeerMetrics } from '../../src/programs/speaker/routers/bgp-metrics.ts'
 import { files, read } from './tree.ts'
 
@@ -66,6 +71,7 @@ function registered(daemon: DaemonName): string[] {
     }
     const conflicts = { active: unasked, counts: unasked }
     registerSpeakerMetrics(metrics, { node: '', configuration, conflicts, ...readings })
+    registerConnectionMetrics(metrics, { read: unasked })
     registerLookMetrics(metrics, { report: unasked })
     registerRingMetrics(metrics, '', { members: unasked, absent: unasked })
     const peers = { node: '', peers: unasked, configured: unasked, sent: unasked, held: unasked, bfd: unasked }

@@ -3,7 +3,13 @@
 
 import type { ExplainDocument, ExplainStep, Fact } from '../../advice/explain-document.ts'
 import { type Finding, headOf } from '../../advice/finding.ts'
-import { lookText, remarksIn, type ServiceRow, type StatusDocument } from '../../advice/status-document.ts'
+import {
+  connectionsText,
+  lookText,
+  remarksIn,
+  type ServiceRow,
+  type StatusDocument,
+} from '../../advice/status-document.ts'
 import { type Child, element, faint } from './elements.ts'
 import { timeText } from './move-list.ts'
 import { serviceList } from './service-list.ts'
@@ -45,7 +51,7 @@ function stepText({ title, facts }: ExplainStep): readonly Child[] {
 
 /** What concerns all: the findings, each cause once, and what is held back. */
 export function aboutCluster(status: StatusDocument): readonly Child[] {
-  const { findings, unchecked, heldBack, look, globalServices, configured, leader, version } = status
+  const { findings, unchecked, heldBack, look, connections, globalServices, configured, leader, version } = status
   const sharing = (globalServices ?? []).map(({ service, traffic, message }): Fact => {
     const who = traffic === '' ? 'no cluster is known to serve it' : `served by ${traffic}`
     return { holds: null, about: service, text: [who, message].filter(Boolean).join(': ') }
@@ -61,6 +67,9 @@ export function aboutCluster(status: StatusDocument): readonly Child[] {
     ...remarksIn(status.services).map((remark) => faint(`${remark}.`)),
     ...unchecked.map((why) => faint(`Not checked: ${why}.`)),
     ...(look ? stepText({ title: 'Layer 2', facts: [{ holds: null, about: '', text: lookText(look) }] }) : []),
+    ...(connections
+      ? stepText({ title: 'Open connections', facts: [{ holds: null, about: '', text: connectionsText(connections) }] })
+      : []),
     ...(sharing.length > 0 ? stepText({ title: 'Shared by clusters', facts: sharing }) : []),
     faint('Select a Service, an address, a pool, a router or a node to see why it is as it is.'),
     faint(`${leader === null ? 'No controller leads' : `${leader} leads`}; version ${version}.`),

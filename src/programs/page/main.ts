@@ -80,11 +80,12 @@ function aboutAll({
   unchecked,
   heldBack,
   look: heard,
+  connections,
   leader,
   configured,
   services,
 }: StatusDocument): unknown {
-  return { remarks: remarksIn(services), findings, unchecked, heldBack, heard, leader, configured }
+  return { remarks: remarksIn(services), findings, unchecked, heldBack, heard, connections, leader, configured }
 }
 
 function aboutFile(message: string | undefined): string {

@@ -12,7 +12,7 @@ import { ENDPOINT_SLICES, SECRETS, SERVICES } from '../../kube/resource.ts'
 import { type KubeSource, openSource, type WatchedResource } from '../../kube/source.ts'
 import { Versions } from '../../kube/versions.ts'
 import type { NamePattern } from '../../l2/scan.ts'
-import { systemClock as clock } from '../../lib/clock.ts'
+import { systemClock as clock, type Timer } from '../../lib/clock.ts'
 import { Fault } from '../../lib/fault.ts'
 import type { Log } from '../../lib/log.ts'
 import type { Links } from '../../lib/net.ts'
@@ -27,6 +27,7 @@ import { configurationIn, type OpenApi, openApi } from '../daemon/open-api.ts'
 import { findOwnPod } from '../daemon/own-pod.ts'
 import type { SpeakerFlags } from '../flags/daemon-flags.ts'
 import type { OpenConnections } from './connections/open-connections.ts'
+import { reportSearch } from './connections/report.ts'
 import type { Conflicts } from './layer2/conflicts.ts'
 import { openAdvance } from './look/open-advance.ts'
 import type { SecondLook } from './look/second-look.ts'
@@ -104,7 +105,8 @@ export async function openCluster(flags: SpeakerFlags, daemon: DaemonBase): Prom
   const search = { node, labels: flags['ml-labels'] }
 
   const report = (parts: Reported): Startable => {
-    const { speaker } = parts
+    const { speaker, connections } = parts
+    let counting: Timer | null = null
     const reports = openReports(parts, { ...place, kube, flags })
     const check = checkNode(parts, reports)
     const advance = openAdvance(parts, (surrounding) => reports.surrounded(surrounding))
@@ -116,11 +118,13 @@ export async function openCluster(flags: SpeakerFlags, daemon: DaemonBase): Prom
       podName = owner?.name ?? podName
       if (signal.aborted) return
       advance.start()
+      counting = connections && reportSearch(clock, connections.read, (found) => reports.found(found, 'connections'))
       await reports.begin(owner)
     }
     const stop = async () => {
       stopping.abort()
       check.close()
+      counting?.cancel()
       advance.close()
       await reports.stop()
     }

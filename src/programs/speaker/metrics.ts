@@ -49,16 +49,16 @@ export function registerLookMetrics(metrics: Metrics, look: Pick<SecondLook, 're
 }
 
 /** Registers what the rules of the program `connections` have counted on this node. */
-export function registerConnectionMetrics(metrics: Metrics, { counters, fault }: OpenConnections): void {
+export function registerConnectionMetrics(metrics: Metrics, { read }: Pick<OpenConnections, 'read'>): void {
   metrics
     .gauge('metallb_connections_program_up', 'Whether the program connections writes the rules of this node.', [])
-    .readFrom(() => [[{}, Number(fault() === null)]])
+    .readFrom(() => [[{}, Number(read().fault === null)]])
   metrics
     .counter('metallb_connections_found_total', 'Connections of this node whose packets came by another node.', [])
-    .readFrom(() => [[{}, counters().found]])
+    .readFrom(() => [[{}, read().counters.found]])
   metrics
     .counter('metallb_connections_packets_total', 'Packets of unknown connections, by result.', ['result'])
-    .readFrom(() => (['passed', 'limited', 'blocked'] as const).map((result) => [{ result }, counters()[result]]))
+    .readFrom(() => (['passed', 'limited', 'blocked'] as const).map((result) => [{ result }, read().counters[result]]))
 }
 
 function* announced({ node, decisions }: SpeakerView): Generator<Sample<'service' | 'protocol' | 'node' | 'ip'>> {

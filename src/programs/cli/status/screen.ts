@@ -4,6 +4,7 @@
 import { concerned, type Finding } from '../../../advice/finding.ts'
 import { canAnnounce, intentionsOf } from '../../../advice/row-findings.ts'
 import {
+  connectionsText,
   fillText,
   lookText,
   type PoolFill,
@@ -29,9 +30,17 @@ type Part = Omit<ScreenSection, 'items'>
 /** Returns the screen, and status 1 if there is a finding. Text from the cluster cannot control the terminal. */
 export function screenOf(document: StatusDocument, layout: Layout): Printout {
   const groups = Map.groupBy(document.findings, ({ group = 'cluster' }) => group.toUpperCase())
-  const known = [configuration, services, globalServices, layer2, sessions, nodes, pools, unchecked].flatMap(
-    (part) => part(document) ?? [],
-  )
+  const known = [
+    configuration,
+    services,
+    globalServices,
+    layer2,
+    sessions,
+    connections,
+    nodes,
+    pools,
+    unchecked,
+  ].flatMap((part) => part(document) ?? [])
   const others = [...groups].flatMap(([title, own]): Part | readonly Part[] => {
     return known.some((part) => part.title === title) ? [] : { title, summary: `${count(own.length, 'thing')} to mend` }
   })
@@ -95,6 +104,10 @@ function globalServices({ globalServices: rows }: StatusDocument): Part | null {
 
 function layer2({ look }: StatusDocument): Part | null {
   return look ? { title: 'LAYER 2', summary: lookText(look) } : null
+}
+
+function connections({ connections: summary }: StatusDocument): Part | null {
+  return summary ? { title: 'CONNECTIONS', summary: connectionsText(summary) } : null
 }
 
 function sessions({ sessions: rows }: StatusDocument): Part | null {

@@ -2,6 +2,7 @@
 /** Why a Service has its address or none, and why each node announces it or not. */
 
 import type { ExplainStep, Fact } from '../../../advice/explain-document.ts'
+import { connectionFacts } from '../../../advice/kept-connections.ts'
 import { podFacts } from '../../../advice/pods.ts'
 import { withoutCommand } from '../../../advice/row-findings.ts'
 import {
@@ -73,6 +74,9 @@ export async function explainService(
   const backends = behind.get(service.key)
   const hasOtherEndpoints = isServed && backends?.pods.length === 0
   const inside = insideSteps(remedy?.addresses ?? row.addresses, networks)
+  const kept = model
+    ? connectionFacts(service, { endpoints, world: worldOf(model, speakers), summary: status.connections })
+    : []
   return {
     answer: [answerOf(withoutCommand(row)), ...(row.remarks ?? [])].join('; '),
     concerns: [`Service ${service.key}`, ...(inside.length > 0 ? [`IPAddressPool ${row.pool}`] : [])],
@@ -95,6 +99,7 @@ export async function explainService(
       ...(hasOtherEndpoints || !backends
         ? []
         : [{ title: 'Pods', facts: podFacts(backends, model?.nodes.values() ?? []) }]),
+      ...(row.state === 'announced' && kept.length > 0 ? [{ title: 'Open connections', facts: kept }] : []),
     ],
     history: decisionsAbout(service.key, history),
     remedy: inside.length === 0 ? remedy : null,

@@ -212,9 +212,10 @@ for (const [name, first, links, answering, facts, flags] of PASSED_OVER) {
     ])
     const cluster = { ...NO_CLUSTER, speakers: () => Promise.resolve(speakers) }
     const announcers = new Map([['shop/a', answering ? [{ node: answering, protocol: 'layer2' as const }] : []]])
-    assert.deepEqual(factsOf(await asked('service', 'shop/a', { objects, cluster, announcers })).at(-1), [
-      'Layer 2',
-      facts,
-    ])
+    const steps = factsOf(await asked('service', 'shop/a', { objects, cluster, announcers }))
+    assert.deepEqual(
+      steps.find(([title]) => title === 'Layer 2'),
+      ['Layer 2', facts],
+    )
   })
 }

@@ -5,6 +5,7 @@ import type { Snapshot } from '../../../advice/checks.ts'
 import { OTHER_LOAD_BALANCER } from '../../../advice/codes.ts'
 import { type Examination, examine } from '../../../advice/examine.ts'
 import { sentenceFor } from '../../../advice/finding.ts'
+import { connectionsSummary } from '../../../advice/kept-connections.ts'
 import { sessionRows } from '../../../advice/liveness.ts'
 import { heardIn, liveReports, lookSummary, looksIn } from '../../../advice/looks.ts'
 import { canAnnounce } from '../../../advice/row-findings.ts'
@@ -125,6 +126,7 @@ async function overviewOf(
   const held = heldBackParts(configuration)
   const blamed = new Set(held.flatMap(({ errors }) => errors))
   const nodes = nodeRows(view, { speakers, stalled, announcers })
+  const connections = states && connectionsSummary(states, nodes)
   return {
     at: new Date(nowMs).toISOString(),
     version: VERSION,
@@ -139,6 +141,7 @@ async function overviewOf(
     sessions: sessions && sessionRows(sessions, nodes, states ?? []),
     conflicts: conflicts && ownConflicts(conflicts, services),
     ...(look && { look }),
+    ...(connections && { connections }),
     globalServices: globalServices?.toSorted((a, b) => compareTexts(a.service, b.service)) ?? null,
   }
 }

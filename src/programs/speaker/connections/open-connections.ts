@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Connects the finder with the program `connections`, the ring and the end of the speaker. */
 import { ConnectionRules } from '../../../connections/client.ts'
-import type { ConnectionCounters } from '../../../connections/codec.ts'
 import { systemClock as clock, within } from '../../../lib/clock.ts'
 import { formatIp } from '../../../lib/ip.ts'
 import type { Log } from '../../../lib/log.ts'
@@ -13,6 +12,7 @@ import { decodeMetadata } from '../ring/ring-metadata.ts'
 import { isLive } from '../ring/ring-search.ts'
 import { Finder } from './finder.ts'
 import { Presence } from './presence.ts'
+import type { SearchReading } from './report.ts'
 
 export type ConnectionsOptions = Readonly<{
   node: string
@@ -27,13 +27,8 @@ export type ConnectionsOptions = Readonly<{
 }>
 
 export type OpenConnections = Readonly<{
-  mode: ConnectionsOptions['mode']
   finder: Finder
-  counters(): ConnectionCounters
-  /** Why the program writes no rules; null if it does. */
-  fault(): string | null
-  /** The listener is called when `fault` may have changed. */
-  onChange(listener: () => void): void
+  read(): SearchReading
   /** Runs `withdraw`. Afterwards the rules stay for the next speaker, or go if none follows. */
   stop(withdraw: () => Promise<void>): Promise<void>
 }>
@@ -44,7 +39,6 @@ const REMOVE_MS = 1000
 /** Never throws for a program that is missing: the speaker goes on without it, and tries again. */
 export function openConnections(options: ConnectionsOptions): OpenConnections {
   const { node, mode, socketPath, links, membership, isLast, log } = options
-  const listeners: (() => void)[] = []
   const fault = () => ('why' in rules.state ? rules.state.why : null)
   let hasRules = false
   let isEnding = false
@@ -60,7 +54,6 @@ export function openConnections(options: ConnectionsOptions): OpenConnections {
       // Both containers start together, and either may be the first.
       else if (code !== 'starting') log[finder.isReady ? 'warn' : 'info'](fault() ?? '')
       say()
-      for (const listener of listeners) listener()
     },
   })
   const presence = new Presence({
@@ -78,11 +71,8 @@ export function openConnections(options: ConnectionsOptions): OpenConnections {
   })
   if (mode === 'find') membership?.onChange(() => follow(membership, { node, presence, nodes: finder.nodes }))
   return {
-    mode,
     finder,
-    counters: () => rules.counters,
-    fault,
-    onChange: (listener) => void listeners.push(listener),
+    read: () => ({ finds: mode === 'find', obstacle: finder.obstacle, fault: fault(), counters: rules.counters }),
     async stop(withdraw) {
       isEnding = (await isLast?.()) ?? false
       say()

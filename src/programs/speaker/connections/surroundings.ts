@@ -18,13 +18,14 @@ export type LinkedNode = Readonly<{ name: string; address: Ip }>
 /** `obstacle`: why the search stays off on this node, as part of a sentence; then no nodes are listed. */
 export type SearchSurroundings = Readonly<Record<Family, readonly LinkedNode[]> & { obstacle: string | null }>
 
+const off = (obstacle: string): SearchSurroundings => ({ ipv4: [], ipv6: [], obstacle })
+
 /** The Nodes with an InternalIP on a link of `node`, itself included, in the order of their addresses. */
 export function surroundingsOf(
   node: string,
   nodes: ReadonlyMap<string, Node>,
   links: readonly Link[],
 ): SearchSurroundings {
-  const off = (obstacle: string) => ({ ipv4: [], ipv6: [], obstacle })
   for (const { name } of links) {
     const plane = OTHER_DATA_PLANES.get(name)
     if (plane) return off(`${plane} (there is an interface ${name})`)

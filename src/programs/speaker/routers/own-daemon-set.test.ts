@@ -5,7 +5,7 @@ import { SimClock } from '../../../../test/sim/clock.ts'
 import { refused, ScriptedApi } from '../../../../test/sim/scripted-api.ts'
 import { type KubeApi, KubeFault, type KubeFaultCode, type KubeRequest } from '../../../kube/api.ts'
 import { createLog } from '../../../lib/log.ts'
-import { isDaemonSetDeleted } from './own-daemon-set.ts'
+import { isDaemonSetDeleted, isLastWith } from './own-daemon-set.ts'
 
 const owner = (kind: string, name = 'speaker') => ({ apiVersion: 'apps/v1', kind, name, uid: 'u1', controller: true })
 const pod = (...ownerReferences: readonly object[]) => ({
@@ -51,6 +51,27 @@ for (const [name, answers, expected] of ANSWERS) {
   test(`whether the DaemonSet is deleted: ${name}`, async () => {
     const { deleted, lines } = await outcomeOf(answers)
     assert.deepEqual([deleted, lines], [expected, []])
+  })
+}
+
+const withContainers = (...names: readonly string[]) => ({
+  ...set(),
+  spec: { template: { spec: { containers: names.map((name) => ({ name })) } } },
+})
+const SUCCESSORS: readonly (readonly [string, readonly (KubeFault | object)[], boolean])[] = [
+  ['the next Pod has it, too', [OURS, withContainers('speaker', 'connections')], false],
+  ['it was switched off', [OURS, withContainers('speaker')], true],
+  ['the DaemonSet is gone', [OURS, refused('notFound')], true],
+  ['our rights are gone', [refused('forbidden')], true],
+  ['our account is gone', [refused('unauthorized')], true],
+  ['the API server is away', [refused('unavailable')], false],
+]
+for (const [name, answers, expected] of SUCCESSORS) {
+  test(`whether ours is the last Pod with a container: ${name}`, async () => {
+    const api = new ScriptedApi()
+    api.answers.push(...answers)
+    const place = { api, namespace: 'metallb-system', clock: new SimClock(), log: createLog('info', () => {}) }
+    assert.equal(await isLastWith('connections', { ...place, podName: 'speaker-x' }), expected)
   })
 }
 

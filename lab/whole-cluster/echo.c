@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+// A server for connections that stay open, on port 8080. It answers whatever it reads with a line: its node, and the
+// address of the client as it sees it. After SIGTERM it serves for two more seconds, and then says "bye" to all clients.
+#define _GNU_SOURCE
+#include <arpa/inet.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/epoll.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+enum { MOST_SOCKETS = 1000, MOST_EVENTS = 64 };
+static volatile sig_atomic_t is_over;
+
+static void on_signal(int signal) {
+  if (signal == SIGTERM) alarm(2);
+  else is_over = 1;
+}
+
+static void answer(int client, const char *node) {
+  char request[256];
+  struct sockaddr_in peer;
+  socklen_t size = sizeof peer;
+  if (read(client, request, sizeof request) <= 0 || getpeername(client, (struct sockaddr *)&peer, &size)) close(client);
+  else dprintf(client, "%s %s\n", node, inet_ntoa(peer.sin_addr));
+}
+
+int main(void) {
+  signal(SIGTERM, on_signal);
+  signal(SIGALRM, on_signal);
+  signal(SIGPIPE, SIG_IGN);
+  const char *node = getenv("NODE");
+  int listener = socket(AF_INET, SOCK_STREAM, 0), poller = epoll_create1(0);
+  struct sockaddr_in any = {.sin_family = AF_INET, .sin_port = htons(8080)};
+  if (!node || bind(listener, (struct sockaddr *)&any, sizeof any) || listen(listener, MOST_SOCKETS)) {
+    perror("echo: its port, or NODE");
+    return 1;
+  }
+  struct epoll_event events[MOST_EVENTS] = {{.events = EPOLLIN, .data.fd = listener}};
+  epoll_ctl(poller, EPOLL_CTL_ADD, listener, events);
+  int last = poller;
+  while (!is_over) {
+    int count = epoll_wait(poller, events, MOST_EVENTS, 100);
+    for (int at = 0; at < count; at++) {
+      if (events[at].data.fd != listener) {
+        answer(events[at].data.fd, node);
+        continue;
+      }
+      struct epoll_event wanted = {.events = EPOLLIN, .data.fd = accept(listener, NULL, NULL)};
+      epoll_ctl(poller, EPOLL_CTL_ADD, wanted.data.fd, &wanted);
+      if (wanted.data.fd > last) last = wanted.data.fd;
+    }
+  }
+  for (int client = poller + 1; client <= last; client++) send(client, "bye\n", 4, 0);
+  sleep(1); // for the kernel to send it again, if it has to
+  return 0;
+}

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { bgpAd, l2Ad, node, peer, ready, service, world } from '../../test/plan/sample-world.ts'
+import type { Service } from '../model/service.ts'
+import { connectionFacts, connectionsSummary, unawareFindings } from './kept-connections.ts'
+import { type ConnectionsSummary, connectionsText } from './status-document.ts'
+
+const NAMES = ['a', 'b', 'c', 'd', 'e']
+const ROWS = NAMES.map((name) => ({ name, ready: name !== 'e', speaker: true }))
+const state = (name: string, code: string, message: string) => ({
+  metadata: { name: `speaker-${name}` },
+  status: { conditions: [{ type: `metallb.io/${code}`, status: 'True', message }] },
+})
+
+test('the counts of live speakers add up, and a speaker that says nothing lacks the program', () => {
+  const counts = ['a', 'b', 'e'].map((name) => state(name, 'connections', '6 found'))
+  const summary = connectionsSummary([...counts, state('c', 'connectionsOff', 'IPVS')], ROWS)
+  assert(summary)
+  assert.equal(connectionsText(summary), 'kept on 2 of 4 nodes, 12 found on another node')
+  assert.deepEqual(
+    unawareFindings(summary).map(({ concerns }) => concerns),
+    [['Node d']],
+  )
+})
+
+test('nothing is said while no speaker searches, or a count is no number', () => {
+  assert.equal(connectionsSummary([state('a', 'connections', '1e999 found')], ROWS), null)
+})
+
+const ALL: ConnectionsSummary = { found: 0, searching: 5, without: [], unaware: [] }
+const UDP = { protocol: 'UDP', port: 443 }
+const CASES: readonly (readonly ['l2' | 'bgp', Partial<Service>, ConnectionsSummary | undefined, RegExp])[] = [
+  ['l2', {}, undefined, /^they break .* speaker\.connections=find/],
+  ['l2', {}, ALL, /^kept for TCP: a node asks the nodes that answered before it[^;]*$/],
+  ['l2', { ports: [{ protocol: 'TCP', port: 443 }, UDP] }, ALL, /^kept for TCP.*;not kept on 443\/UDP$/],
+  ['l2', { ports: [UDP] }, ALL, /^not kept on 443\/UDP$/],
+  ['l2', {}, { ...ALL, without: ['b'] }, /^kept for TCP.*;not kept if they reach b,/],
+  ['l2', { externalTrafficPolicy: 'Local' }, { ...ALL, without: ['b'] }, /^kept for TCP[^;]*$/],
+  ['bgp', { externalTrafficPolicy: 'Local' }, ALL, /^kept for TCP: a node asks the others that announce/],
+  ['bgp', {}, ALL, /^kept only in part: 5 nodes announce/],
+]
+for (const [protocol, fields, summary, expected] of CASES) {
+  test(`explain, ${protocol}: ${expected.source}`, () => {
+    const ads = protocol === 'l2' ? { l2: [l2Ad(NAMES)] } : { bgp: [bgpAd(NAMES)], peers: [peer('tor', NAMES)] }
+    const around = {
+      endpoints: [ready('a')],
+      world: world({ nodes: NAMES.map((name) => node(name)), ...ads }),
+      summary,
+    }
+    assert.match(
+      connectionFacts(service(fields), around)
+        .map(({ text }) => text)
+        .join(';'),
+      expected,
+    )
+  })
+}

@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * What speakers report about the search for connections, and what that means for a Service. A speaker whose node
+ * searches has the condition `metallb.io/connections` in its ConfigurationState, with the message `12 found`.
+ */
+import { conditionOf } from '../lib/object.ts'
+import { textAt } from '../lib/unchecked.ts'
+import type { Endpoint } from '../model/endpoint.ts'
+import type { AnnouncedService } from '../model/service.ts'
+import { list } from '../model/wording.ts'
+import { holdingOf } from '../plan/eligibility.ts'
+import { advertisementsOf, MOST_TRIES } from '../plan/search.ts'
+import type { World } from '../plan/world.ts'
+import type { Fact } from './explain-document.ts'
+import type { Finding } from './finding.ts'
+import { CONDITION_PREFIX, type NodeCode } from './node-codes.ts'
+import type { ConnectionsSummary, NodeRow } from './status-document.ts'
+
+const COUNT = 'connections'
+const OFF = 'connectionsOff' satisfies NodeCode
+const MISSING = 'connectionsProgramMissing' satisfies NodeCode
+
+/** The condition of a speaker whose node searches. */
+export function foundCondition(found: number): Finding {
+  return { code: COUNT, severity: 'warning', message: `${found} found`, fix: '' }
+}
+
+/** Sums up the ConfigurationStates of the speakers that run; null if none of them was told to search. */
+export function connectionsSummary(
+  states: readonly unknown[],
+  nodes: readonly Pick<NodeRow, 'name' | 'ready' | 'speaker'>[],
+): ConnectionsSummary | null {
+  const byName = new Map(states.map((state) => [textAt(state, 'metadata', 'name'), state]))
+  const reports = nodes.flatMap(({ name, ready, speaker }) => {
+    const said = (code: string) =>
+      textAt(conditionOf(byName.get(`speaker-${name}`), CONDITION_PREFIX + code), 'message')
+    const [, found] = /^(\d{1,15}) found$/.exec(said(COUNT)) ?? []
+    return ready && speaker !== false ? { name, found, isOff: said(OFF) !== '', lacks: said(MISSING) !== '' } : []
+  })
+  if (reports.every(({ found, isOff }) => found === undefined && !isOff)) return null
+  const without = reports.filter(({ found }) => found === undefined)
+  return {
+    found: reports.reduce((sum, { found = 0 }) => sum + Number(found), 0),
+    searching: reports.length - without.length,
+    without: without.map(({ name }) => name),
+    unaware: without.flatMap(({ name, isOff, lacks }) => (isOff || lacks ? [] : name)),
+  }
+}
+
+/** Speakers that cannot say that they lack the program, because they know nothing of it. */
+export function unawareFindings(summary: ConnectionsSummary | undefined): readonly Finding[] {
+  const message =
+    'the speaker runs without the program "connections", which others have; finish the rollout of the speakers'
+  return (summary?.unaware ?? []).map((node) => {
+    return { code: MISSING, severity: 'warning', message, fix: '', concerns: [`Node ${node}`] }
+  })
+}
+
+type Around = Readonly<{ endpoints: readonly Endpoint[]; world: World; summary: ConnectionsSummary | undefined }>
+
+/** How the open connections of a Service are kept, and where not. Empty if no advertisement selects the Service. */
+export function connectionFacts(service: AnnouncedService, { endpoints, world, summary }: Around): readonly Fact[] {
+  const holding = holdingOf(service, world.model)
+  const { l2, bgp } = holding.ok ? advertisementsOf(service, holding.pool.name, world) : { l2: [], bgp: [] }
+  if (l2.length + bgp.length === 0) return []
+  if (!summary)
+    return [note('they break when they reach another node; speaker.connections=find in the chart keeps them')]
+  const hasPods = (node: string) =>
+    service.externalTrafficPolicy === 'Cluster' || endpoints.some(({ nodeName }) => nodeName === node)
+  const able = [...world.speakers].filter(
+    (node) => [...l2, ...bgp].some(({ nodes }) => nodes.has(node)) && hasPods(node),
+  )
+  const without = able.filter((node) => summary.without.includes(node))
+  const others = service.ports.filter(({ protocol }) => protocol !== 'TCP')
+  const isKept = others.length < service.ports.length && without.length < able.length
+  return [
+    ...(isKept ? [howKept(bgp.length > 0 ? able.length : null)] : []),
+    ...(without.length > 0 ? [note(`not kept if they reach ${list(without)}, where the search is off`)] : []),
+    ...(others.length > 0
+      ? [note(`not kept on ${list(others.map(({ protocol, port }) => `${port}/${protocol}`))}`)]
+      : []),
+  ]
+}
+
+/** `routes`: the number of nodes that may announce by BGP; null: Layer 2 only. */
+function howKept(routes: number | null): Fact {
+  if (routes !== null && routes > MOST_TRIES) {
+    return note(`kept only in part: ${routes} nodes announce, and a packet is tried on ${MOST_TRIES}`)
+  }
+  const asked = routes === null ? 'the nodes that answered before it' : 'the others that announce'
+  return { holds: true, about: '', text: `kept for TCP: a node asks ${asked}, within its own network` }
+}
+
+function note(text: string): Fact {
+  return { holds: null, about: '', text }
+}

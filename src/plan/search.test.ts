@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { bgpAd, l2Ad, node, peer, ready, service, world } from '../../test/plan/sample-world.ts'
+import { rankingOf } from './election.ts'
+import { planSearch } from './search.ts'
+import { NodeSegment } from './segment.ts'
+
+/** Nodes are numbered by their place in the election, which is also the order of their addresses here. */
+type Sketch = Readonly<{
+  me: number
+  nodes?: number
+  owners?: readonly number[]
+  drained?: readonly number[]
+  /** With these the policy is Local. */
+  pods?: readonly number[]
+  bare?: readonly number[]
+  elsewhere?: readonly number[]
+  routed?: true
+}>
+
+function askedBy({
+  me,
+  nodes = 30,
+  owners = [],
+  drained = [],
+  pods,
+  bare = [],
+  elsewhere = [],
+  routed,
+}: Sketch): number[] {
+  const names = rankingOf({ candidates: Array.from({ length: nodes }, (_, at) => `n${at}`), ads: [], ip: '10.0.0.1' })
+  const named = (numbers: readonly number[]) => numbers.map((at) => names[at] ?? '')
+  const ads = routed ? { bgp: [bgpAd(names)], peers: [peer('tor', names)] } : { l2: [l2Ad(names)] }
+  const now = world({ nodes: names.map((name) => node(name)), ...ads }, { drained: new Set(named(drained)) })
+  const linked = names.flatMap((name, at) => {
+    return elsewhere.includes(at)
+      ? []
+      : { name, address: { family: 'ipv4', bits: BigInt(at) } as const, asksOn: !bare.includes(at) }
+  })
+  const segment = new NodeSegment(linked, (name) => named(drained).includes(name))
+  const answers = !routed && me === (pods ?? [...names.keys()]).find((at) => !drained.includes(at))
+  const site = {
+    world: now,
+    node: names[me] ?? '',
+    segments: { ipv4: segment, ipv6: segment },
+    owners: named(owners),
+    answers,
+  }
+  const asked = service({ externalTrafficPolicy: pods ? 'Local' : 'Cluster' })
+  const [search] = planSearch(asked, named(pods ?? [0]).map(ready), site).searches
+  return search?.ask.map(({ name }) => names.indexOf(name)) ?? []
+}
+
+const CASES: readonly (readonly [string, Sketch, readonly number[]])[] = [
+  ['a node that came back asks the nodes that would answer after it', { me: 0 }, [1, 1, 2]],
+  ['the heir asks the drained node', { me: 1, owners: [0], drained: [0] }, [0, 0, 2]],
+  ['the nodes that answered before come first', { me: 0, owners: [20, 9] }, [20, 20, 9]],
+  ['a node that is asked goes on with its own memory', { me: 20, owners: [20, 9, 7] }, [0, 9, 7]],
+  ['any other node is ready to ask the one that answers', { me: 25 }, [0, 0, 0]],
+  ['among a thousand nodes, only the first ones are', { me: 7, nodes: 1000 }, [0, 0, 0]],
+  ['and the others ask nobody', { me: 8, nodes: 1000 }, []],
+  ['Local: only nodes with Pods are asked', { me: 3, pods: [3, 11, 17], owners: [5] }, [11, 11, 17]],
+  ['Local: a single Pod leaves nobody to ask', { me: 3, pods: [3] }, []],
+  ['a node without the program is asked last', { me: 0, owners: [1], bare: [1] }, [2, 2, 1]],
+  ['or at once, if there is no other', { me: 0, nodes: 2, bare: [1] }, [1, 1, 1]],
+  ['a node in another network is not asked', { me: 0, owners: [1], elsewhere: [1, 2] }, [3, 3, 4]],
+  ['BGP: four nodes form a ring', { me: 3, nodes: 4, routed: true }, [0, 0, 0]],
+  ['BGP: a node without the program ends the ring', { me: 3, nodes: 4, routed: true, bare: [0] }, [1, 1, 0]],
+  ['BGP, Local: the ring of the nodes with Pods', { me: 9, routed: true, pods: [2, 9, 20] }, [20, 20, 20]],
+  ['BGP: among many, the nodes beside this one', { me: 10, routed: true }, [9, 12, 7]],
+  ['BGP: and last a drained one', { me: 10, routed: true, drained: [9] }, [8, 12, 9]],
+]
+for (const [name, sketch, expected] of CASES) {
+  test(`whom to ask: ${name}`, () => assert.deepEqual(askedBy(sketch), expected))
+}

@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { type SearchReading, searchFindings } from './report.ts'
+
+const counters = { found: 12, passed: 90, limited: 0, blocked: 0 }
+const WELL: SearchReading = { finds: true, obstacle: null, fault: null, counters }
+const blocked = (count: number) => ({ counters: { ...counters, blocked: count } })
+
+const CASES: readonly (readonly [string, Partial<SearchReading>, Partial<SearchReading>, RegExp])[] = [
+  ['all is well', {}, {}, /^connections 12 found$/],
+  ['only the rule that rejects', {}, { finds: false }, /^$/],
+  ['an obstacle', {}, { obstacle: 'IPVS' }, /^connectionsOff open connections are not kept: IPVS$/],
+  ['the program starts again', {}, { fault: 'absent' }, /^connections 12 found$/],
+  ['the program stays away', { fault: 'absent' }, { fault: 'absent' }, /^connectionsProgramMissing absent$/],
+  ['a firewall drops the packets', blocked(1), blocked(2), /^connections 12 found,connectionsOff .* OUTPUT$/],
+  ['the firewall was opened', blocked(2), blocked(2), /^connections 12 found$/],
+]
+for (const [name, before, now, expected] of CASES) {
+  test(`what a speaker reports: ${name}`, () => {
+    const findings = searchFindings({ ...WELL, ...before }, { ...WELL, ...now })
+    assert.match(findings.map(({ code, message }) => `${code} ${message}`).join(), expected)
+  })
+}

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+/** What the speaker says in its ConfigurationState about the search for connections. */
+import type { Finding } from '../../../advice/finding.ts'
+import { foundCondition } from '../../../advice/kept-connections.ts'
+import { NODE_CODES, type NodeCode } from '../../../advice/node-codes.ts'
+import type { ConnectionCounters } from '../../../connections/codec.ts'
+import type { Clock, Timer } from '../../../lib/clock.ts'
+
+/** The state of the search at one moment. */
+export type SearchReading = Readonly<{
+  /** --connections=find. */
+  finds: boolean
+  /** Why the search stays off on this node. */
+  obstacle: string | null
+  /** Why the program writes no rules. */
+  fault: string | null
+  counters: ConnectionCounters
+}>
+
+/** So often at most, a changed count is written to the API server. */
+const READ_MS = 10_000
+
+/** The conditions after two readings. A program that starts again between them is no finding. */
+export function searchFindings(before: SearchReading, now: SearchReading): readonly Finding[] {
+  const { finds, obstacle, fault, counters } = now
+  if (obstacle !== null) return [finding('connectionsOff', `open connections are not kept: ${obstacle}`)]
+  if (fault !== null && before.fault !== null) return [finding('connectionsProgramMissing', fault)]
+  if (!finds) return []
+  const blocked =
+    'packets that this node passes on cannot leave; let the firewall pass the addresses of Services in OUTPUT'
+  const isBlocked = counters.blocked > 0 && (counters.blocked > before.counters.blocked || counters.passed === 0)
+  return [foundCondition(counters.found), ...(isBlocked ? [finding('connectionsOff', blocked)] : [])]
+}
+
+function finding(code: NodeCode, message: string): Finding {
+  return { code, severity: NODE_CODES[code], message, fix: '' }
+}
+
+/** Tells the findings now, and again after each reading, until the result is cancelled. */
+export function reportSearch(
+  clock: Clock,
+  read: () => SearchReading,
+  tell: (findings: readonly Finding[]) => void,
+): Timer {
+  let timer: Timer
+  const look = (before: SearchReading) => {
+    const now = read()
+    tell(searchFindings(before, now))
+    timer = clock.after(READ_MS, () => look(now))
+  }
+  look(read())
+  return { cancel: () => timer.cancel() }
+}

@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: Apache-2.0
+/** 1,000 open connections on a whole cluster. Its argument: the seeds for each mode of kube-proxy. Each test goes on from the last. */
+import assert from 'node:assert/strict'
+import { dirname, join } from 'node:path'
+import { before, type TestContext, test } from 'node:test'
+import { run } from '../../lab/command.ts'
+import { until } from '../../lab/wait.ts'
+import { PATIENCE_MS } from '../../lab/whole-cluster/scene.ts'
+import type { BrokenConnection } from './connections-client.ts'
+import { RandomEvents } from './connections-events.ts'
+import { type ConnectionScene, helm, openConnectionScene, rollOut } from './connections-scene.ts'
+
+const SEEDS = Number(process.argv[2])
+const CONNECTIONS = 1000
+const PLUGIN = join(import.meta.dirname, '../../bin/kubectl-metallb')
+
+let scene: ConnectionScene
+before(async () => {
+  scene = await openConnectionScene()
+})
+
+type Trial = Readonly<{ ips?: readonly string[]; events?: RandomEvents }>
+
+/** Resolves to the connections that broke during the work although their Pod and node lived. */
+async function brokenBy(
+  t: TestContext,
+  work: () => Promise<unknown>,
+  trial: Trial = {},
+): Promise<readonly BrokenConnection[]> {
+  const { ips = [...scene.ips.lan, ...scene.ips.routed], events } = trial
+  await scene.order({ type: 'hold', ips, each: CONNECTIONS / ips.length })
+  await work()
+  const { answered, endedWithPod, broken } = await scene.order({ type: 'settle' })
+  await scene.order({ type: 'hold', ips: [], each: 0 })
+  const { died = [], lost = [] } = Object.groupBy(broken, (one) => (events?.diedWithNode(one) ? 'died' : 'lost'))
+  t.diagnostic(
+    `${t.name}: ${answered} answers, ${lost.length} broken; ${endedWithPod} ended with their Pod, ${died.length} with their node`,
+  )
+  // A client whose Pod lives must hear that its connection is gone.
+  return [...lost, ...died.filter(({ why, node }) => why === 'silent' && node !== events?.deadNode)]
+}
+
+function assertNone(broken: readonly BrokenConnection[], story: readonly string[] = []): void {
+  const kinds = Map.groupBy(broken, ({ brokenMs, ip, node, seen, why }) => {
+    return `${new Date(brokenMs).toISOString().slice(11, 19)}.999 BROKEN: to ${ip} on ${node}, seen as ${seen}: ${why}`
+  })
+  const lines = [...kinds].map(([kind, all]) => `${kind} (${all.length})`)
+  assert.equal(broken.length, 0, [...story, ...lines].toSorted().join('\n'))
+}
+
+/** Waits until the rules of each node match, or of none. */
+async function rules(pattern: RegExp, { areThere }: Readonly<{ areThere: boolean }>): Promise<void> {
+  for (const { host } of scene.nodes) {
+    const isSo = async () => pattern.test(await host.run(['nft', 'list', 'tables'])) === areThere || undefined
+    await until(isSo, () => `${host.name} ${areThere ? 'lacks' : 'still has'} the table ${pattern.source}`, PATIENCE_MS)
+  }
+}
+
+/** Waits until `kubectl metallb` prints this, whatever its exit status. */
+async function pluginSays(pattern: RegExp, ...args: readonly string[]): Promise<void> {
+  const { kubectl, kubeconfig } = scene.server
+  const env = ['env', `PATH=${dirname(kubectl)}:${process.env['PATH']}`, `KUBECONFIG=${kubeconfig}`]
+  let said = ''
+  const says = async () =>
+    pattern.test((said = await run([...env, 'sh', '-c', '"$@" 2>&1; true', 'sh', PLUGIN, ...args]))) || undefined
+  await until(says, () => `${args.join(' ')} does not say ${pattern.source}:\n${said}`, PATIENCE_MS)
+}
+
+const OURS = /metallb/
+
+for (const [index, mode] of (['nftables', 'iptables'] as const).entries()) {
+  for (let seed = index * SEEDS + 1; seed <= (index + 1) * SEEDS; seed++) {
+    test(`30 events, kube-proxy with ${mode}, seed ${seed}`, async (t) => {
+      if (seed === SEEDS + 1) await Promise.all(scene.nodes.map((node) => node.switchProxy(mode)))
+      await rules(/kube-proxy/, { areThere: mode === 'nftables' })
+      const events = new RandomEvents(scene, seed)
+      assertNone(await brokenBy(t, () => events.play(), { events }), events.story)
+    })
+  }
+}
+
+test('status counts the connections that were found, and explain says how', async () => {
+  await pluginSays(/^CONNECTIONS +kept on 3 of 3 nodes, [1-9]\d* found on another node$/m, 'status')
+  await pluginSays(/kept for TCP: a node asks the nodes that answered/, 'explain', 'service', 'default/lan-local')
+})
+
+test('an upgrade replaces all speakers', async (t) => {
+  assertNone(await brokenBy(t, () => rollOut(scene, 'speaker.logLevel=warn')))
+})
+
+// On Layer 2 an address moves while its speaker restarts, and half of such a rollout has no rules. Routes stay.
+test('switched off under routed connections, and the rules go', async (t) => {
+  await rules(OURS, { areThere: true })
+  assertNone(await brokenBy(t, () => rollOut(scene, 'speaker.connections=off'), { ips: scene.ips.routed }))
+  await rules(OURS, { areThere: false })
+})
+
+test('30 events without the search', async (t) => {
+  const events = new RandomEvents(scene, 1, ['speaker'])
+  const broken = await brokenBy(t, () => events.play(), { events })
+  assert.ok(broken.length > CONNECTIONS, 'the events move too few connections to show anything')
+})
+
+test('switched on under routed connections', async (t) => {
+  assertNone(await brokenBy(t, () => rollOut(scene, 'speaker.connections=find'), { ips: scene.ips.routed }))
+  await rules(OURS, { areThere: true })
+})
+
+test('an uninstallation leaves no rules', async () => {
+  await helm(scene, 'uninstall', 'metallb', '--wait')
+  await rules(OURS, { areThere: false })
+})

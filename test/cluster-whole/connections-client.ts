@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * A process on the client that keeps connections to lab/whole-cluster/echo.c open, asks on each twice a second, and opens
+ * a new connection for each that ends. It takes ClientOrders as messages, and answers each with a ClientTally.
+ */
+import { connect, type Socket } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
+
+/**
+ * `hold`: closes all connections, opens so many to each address, and begins a new tally. `forget`: closes those to Pods
+ * of the node. `settle`: waits until all connections are open and have answered once more.
+ */
+export type ClientOrder = Readonly<
+  { type: 'hold'; ips: readonly string[]; each: number } | { type: 'forget'; node: string } | { type: 'settle' }
+>
+
+/** A connection that ended while its Pod had not said goodbye. `seen`: the client's address as the Pod saw it. */
+export type BrokenConnection = Readonly<{
+  ip: string
+  node: string
+  seen: string
+  why: string
+  /** Since 1970. */
+  openedMs: number
+  brokenMs: number
+}>
+
+export type ClientTally = { answered: number; endedWithPod: number; broken: BrokenConnection[] }
+
+type Line = {
+  ip: string
+  socket: Socket
+  node: string
+  seen: string
+  openedMs: number
+  askedMs: number
+  heardMs: number
+}
+
+const ASK_MS = 500
+/** A new connection may have gone to a Pod that has just died. */
+const OPEN_MS = 1500
+/** Longer than routers need to give up a dead node, and TCP to try again after that. */
+const SILENT_MS = 20_000
+/** Clients open and close connections all the time, so that each node that announces gets some. */
+const TURNOVER = 0.02
+
+const lines = new Set<Line>()
+let wanted: Readonly<{ ips: readonly string[]; each: number }> = { ips: [], each: 0 }
+let tally: ClientTally = { answered: 0, endedWithPod: 0, broken: [] }
+let isSettling = false
+
+function open(ip: string): void {
+  const socket = connect({ host: ip, port: 80, noDelay: true })
+  const line: Line = { ip, socket, node: '', seen: '', openedMs: Date.now(), askedMs: Date.now(), heardMs: 0 }
+  lines.add(line)
+  socket.setEncoding('utf8').write('?')
+  socket.on('data', (text: string) => {
+    if (text.includes('bye')) {
+      tally.endedWithPod++
+      return end(line)
+    }
+    const [node = '', seen = ''] = text.trim().split(' ')
+    Object.assign(line, { node, seen, heardMs: Date.now(), askedMs: 0 })
+    tally.answered++
+  })
+  socket.on('error', (error: NodeJS.ErrnoException) => end(line, error.code))
+  socket.on('end', () => end(line, 'closed'))
+}
+
+/** `why`: it broke. */
+function end(line: Line, why?: string): void {
+  const { ip, node, seen, openedMs, socket } = line
+  if (lines.delete(line) && why && node !== '')
+    tally.broken.push({ ip, node, seen, why, openedMs, brokenMs: Date.now() })
+  socket.destroy()
+}
+
+function askAll(): void {
+  for (const line of lines) {
+    if (line.askedMs > 0) {
+      if (Date.now() - line.askedMs > (line.node === '' ? OPEN_MS : SILENT_MS)) end(line, 'silent')
+    } else if (!isSettling && Math.random() < TURNOVER) end(line)
+    else {
+      line.askedMs = Date.now()
+      line.socket.write('?')
+    }
+  }
+  const byIp = Map.groupBy(lines, ({ ip }) => ip)
+  for (const ip of wanted.ips) for (let count = byIp.get(ip)?.length ?? 0; count < wanted.each; count++) open(ip)
+}
+
+async function obey(order: ClientOrder): Promise<void> {
+  if (order.type === 'hold') {
+    for (const line of lines) end(line)
+    wanted = order
+    tally = { answered: 0, endedWithPod: 0, broken: [] }
+  }
+  if (order.type === 'forget') for (const line of lines) if (line.node === order.node) end(line)
+  const sinceMs = Date.now()
+  const isSettled = () =>
+    lines.size === wanted.ips.length * wanted.each && lines.values().every(({ heardMs }) => heardMs > sinceMs)
+  isSettling = true
+  if (order.type !== 'forget') while (!isSettled()) await sleep(50)
+  isSettling = false
+  process.send?.(tally)
+}
+
+setInterval(askAll, ASK_MS)
+process.on('message', (order: ClientOrder) => void obey(order))
+process.on('disconnect', () => process.exit())

@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+/** A speaker with a finder, on objects in memory. Its nodes `node-N` have the addresses 192.168.1.N. */
+import { Responder } from '../../src/l2/responder.ts'
+import { type Clock, systemClock } from '../../src/lib/clock.ts'
+import { createLog } from '../../src/lib/log.ts'
+import type { Link } from '../../src/lib/net.ts'
+import type { KubeObject } from '../../src/lib/object.ts'
+import { Finder, type FinderOptions } from '../../src/programs/speaker/connections/finder.ts'
+import { Speaker } from '../../src/programs/speaker/speaker.ts'
+import { l2, NAMESPACE, node, pool } from '../model/objects.ts'
+import { MemoryObjects } from '../sim/memory-objects.ts'
+import { SimReflex } from '../sim/neighbor-reflex.ts'
+import { SimLinks } from '../sim/wire.ts'
+
+export const UPLINK: Link = {
+  index: 2,
+  name: 'eth0',
+  mac: '02:00:00:00:00:01',
+  up: true,
+  carrier: true,
+  broadcast: true,
+  noArp: false,
+  mtu: 1500,
+  multicast: true,
+  hasMaster: false,
+  master: null,
+  linkLocal: null,
+  addresses: [{ address: '192.168.1.1', prefixBits: 24 }],
+}
+
+/** The Service `default/web-N` with policy Local and its EndpointSlice, with a Pod on each of these nodes. */
+export function served(number: number, nodes: readonly number[]): readonly [KubeObject, KubeObject] {
+  const name = `web-${number}`
+  const metadata = { name, namespace: 'default', labels: { 'kubernetes.io/service-name': name }, annotations: {} }
+  const ports = [{ port: 80 }, { port: 443, protocol: 'UDP' }]
+  const spec = { type: 'LoadBalancer', externalTrafficPolicy: 'Local', ports }
+  const status = { loadBalancer: { ingress: [{ ip: `10.0.${number >> 8}.${number & 255}` }] } }
+  const endpoints = nodes.map((at) => ({ addresses: ['10.244.0.1'], nodeName: `node-${at}` }))
+  return [
+    { apiVersion: 'v1', kind: 'Service', metadata, spec, status },
+    { apiVersion: 'discovery.k8s.io/v1', kind: 'EndpointSlice', metadata, endpoints },
+  ]
+}
+
+/** The speaker of node-1, not started yet. */
+export function finderScene(nodes: number, rules: FinderOptions['rules'], clock: Clock = systemClock) {
+  const objects = new MemoryObjects()
+  objects.apply(pool('a', ['10.0.0.0/16']), l2('a'))
+  for (let at = 1; at <= nodes; at++) {
+    objects.apply(node(`node-${at}`, {}, { addresses: [{ type: 'InternalIP', address: `192.168.1.${at}` }] }))
+  }
+  const [links, log] = [new SimLinks([UPLINK]), createLog('error', () => {})]
+  const responder = new Responder({ reflex: new SimReflex(), links, clock, log, excludeInterfaces: [] })
+  const finder = new Finder({ node: 'node-1', finds: true, rules, links, asksOn: () => true, clock })
+  const settings = {
+    namespace: NAMESPACE,
+    node: 'node-1',
+    classes: [],
+    ignoreExcludeLabel: false,
+    drainOnCordon: false,
+  }
+  const speaker = new Speaker({ ...settings, source: objects.open(), responder, log, finder })
+  return { objects, links, finder, speaker }
+}
