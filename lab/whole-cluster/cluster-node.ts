@@ -3,11 +3,12 @@
  * A node: containerd, kubelet and kube-proxy as they run on a machine, in the network namespace of a lab host. They are
  * put there by nsenter, because `ip netns exec` lays a new /sys over the control groups.
  */
-import { mkdirSync, writeFileSync } from 'node:fs'
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Child } from '../cluster/child.ts'
 import { run } from '../command.ts'
 import type { Host } from '../host.ts'
+import { readText } from '../read-text.ts'
 import { notObserved, until } from '../wait.ts'
 import { processesOf } from './machine.ts'
 import { containerdConfig, kubeletConfig, type NodePlan, networkConfig } from './node-config.ts'
@@ -121,7 +122,15 @@ export class ClusterNode {
     this.#running = []
     await this.host.run(['nft', 'flush', 'ruleset'])
     await run(['ip', 'link', 'set', this.name, 'up'])
+    const log = this.#file('containerd.log')
+    rmSync(log)
     await this.startContainers([])
+    // containerd answers before it has looked at the old containers, and a kubelet that comes then gives up.
+    await until(
+      () => readText(log)?.includes('Start streaming server') || undefined,
+      () => this.describe(),
+      START_MS,
+    )
     this.startKubelet()
   }
 
