@@ -78,6 +78,121 @@ data:
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
+  name: addressreservations.ipam.metallb.io
+spec:
+  group: ipam.metallb.io
+  names:
+    kind: AddressReservation
+    listKind: AddressReservationList
+    plural: addressreservations
+    singular: addressreservation
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .status.addresses
+      name: Addresses
+      type: string
+    - jsonPath: .status.state
+      name: State
+      type: string
+    - jsonPath: .status.service
+      name: Service
+      type: string
+    - jsonPath: .status.since
+      name: Since
+      type: date
+    - jsonPath: .status.message
+      name: Message
+      type: string
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: An AddressReservation holds an address for certain Services.
+          A Service binds it with the annotation ipam.metallb.io/reservation. Those
+          named service.NAMESPACE.NAME are the controller's notes of who had an address.
+        properties:
+          apiVersion:
+            description: Group and version of this object, ipam.metallb.io/v1alpha1.
+            type: string
+          kind:
+            description: Kind of this object.
+            type: string
+          metadata:
+            type: object
+          spec:
+            description: Which address is reserved, and for whom.
+            properties:
+              addresses:
+                description: 'One address, or one of each family. Default: the next
+                  free ones of the pool.'
+                items:
+                  type: string
+                type: array
+              namespaces:
+                description: 'The namespaces whose Services may use the address. Default:
+                  none.'
+                items:
+                  type: string
+                type: array
+              pool:
+                description: 'Name of an IPAddressPool. Default: the pool that has
+                  the addresses.'
+                type: string
+              service:
+                description: 'The Service that gets the address without an annotation,
+                  as NAMESPACE/NAME. Default: none.'
+                type: string
+              takeFrom:
+                description: 'The Service that gives the address up for that one,
+                  as NAMESPACE/NAME. Default: none.'
+                type: string
+            type: object
+          status:
+            description: Who has the address. Written by the controller.
+            properties:
+              addresses:
+                description: The addresses.
+                items:
+                  type: string
+                type: array
+              backends:
+                description: The selector of a Service that shared the address with
+                  externalTrafficPolicy Local.
+                type: string
+              keepSeconds:
+                description: How long the address is kept for a deleted Service.
+                format: int64
+                type: integer
+              message:
+                description: What is wrong, or until when the address is kept.
+                type: string
+              ports:
+                description: The ports of a Service that shared the address.
+                items:
+                  type: string
+                type: array
+              service:
+                description: The Service that has or had the address, as NAMESPACE/NAME.
+                type: string
+              sharingKey:
+                description: The key under which the Service shared the address.
+                type: string
+              since:
+                description: When the Service got or lost the address.
+                type: string
+              state:
+                description: InUse, Reserved, Refused, Kept, or Remembered (free for
+                  others).
+                type: string
+            type: object
+        type: object
+    served: true
+    storage: true
+---
+# Source: metallb/templates/crds.yaml
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
   name: bfdprofiles.metallb.io
 spec:
   group: metallb.io
@@ -1515,6 +1630,9 @@ spec:
     - jsonPath: .status.free
       name: Free
       type: string
+    - jsonPath: .status.kept
+      name: Kept
+      type: string
     name: v1beta1
     schema:
       openAPIV3Schema:
@@ -1563,6 +1681,11 @@ spec:
                 description: 'Do not use IPv4 addresses that end in .0 or .255, because
                   some old devices cannot reach them. Default: false.'
                 type: boolean
+              keepFor:
+                description: 'How long the address of a deleted Service is kept for
+                  the same namespace and name, such as 24h. Not in MetalLB. Default:
+                  0.'
+                type: string
               serviceAllocation:
                 description: 'Reserves the pool for certain Services, which use it
                   before pools without this section. A Service must match both its
@@ -1698,6 +1821,9 @@ spec:
                 type: string
               inUse:
                 description: How many addresses are in use, for people.
+                type: string
+              kept:
+                description: How many of the free addresses are kept for deleted Services.
                 type: string
             required:
             - assignedIPv4
@@ -2338,6 +2464,10 @@ rules:
   - apiGroups: [metallb.io]
     resources: [ipaddresspools/status, bgppeers/status]
     verbs: [patch]
+  # Reservations, and the notes of who had an address.
+  - apiGroups: [ipam.metallb.io]
+    resources: [addressreservations]
+    verbs: [list, watch, create, patch, delete]
   # For metallb doctor: a wrong object that the webhooks should refuse. It is a dry run, so nothing is stored.
   - apiGroups: [metallb.io]
     resources: [communities]
@@ -2922,6 +3052,11 @@ spec:
         operations: [CREATE, UPDATE]
         resources: [secrets, communities]
         scope: '*'
+      - apiGroups: [ipam.metallb.io]
+        apiVersions: ['*']
+        operations: [CREATE, UPDATE, DELETE]
+        resources: [addressreservations]
+        scope: '*'
   matchConditions:
     - name: controllers
       expression: request.userInfo.username in ['system:serviceaccount:metallb-system:controller', 'system:serviceaccount:metallb-system:fleet']
@@ -2951,14 +3086,14 @@ spec:
         + variables.webhooks.map(pair, pair.map(w, w.?clientConfig.?service.orValue({})) + [dyn(['path'])])
   validations:
     - expression: >-
-        oldObject == null || size(variables.webhooks) == size(variables.both[1].?webhooks.orValue([])) &&
+        oldObject == null || object == null || size(variables.webhooks) == size(variables.both[1].?webhooks.orValue([])) &&
         variables.parts.all(part, part[0].all(key, key in part[2] || key in part[1] && part[0][key] == part[1][key])
         && part[1].all(key, key in part[2] || key in part[0]))
       message: metallb-ts never does this, so somebody else may have the token of this account (SECURITY.md)
       reason: Forbidden
     # Nodes and Pods would send to this Service what is for themselves, or for a machine beside them.
     - expression: >-
-        oldObject == null || variables.both[0].?status == variables.both[1].?status ||
+        oldObject == null || request.kind.kind == 'AddressReservation' || variables.both[0].?status == variables.both[1].?status ||
         request.userInfo.username == 'system:serviceaccount:metallb-system:controller' &&
         variables.both[0].?status.?loadBalancer.?ingress.orValue([]).all(one, !has(one.hostname) &&
         !one.ip.matches('(?i)^(0|:|127[.]|169[.]0*254[.]|2(2[4-9]|3[0-9]|55)[.]|fe[89ab].:|ff..:)'))
@@ -2967,9 +3102,15 @@ spec:
     # Kubernetes would fill in a token of any account. By its labels, Helm would take a Secret for one of its releases, whose
     # values the next upgrade keeps, and the fleet controller for the credentials of one more cluster.
     - expression: >-
-        oldObject != null || (object.kind == 'Community' ? request.dryRun : object.type == 'Opaque' &&
+        oldObject != null || object.kind == 'AddressReservation' || (object.kind == 'Community' ? request.dryRun : object.type == 'Opaque' &&
         object.metadata.name in ['memberlist', 'metallb-webhook-cert', 'metallb-bgp-passwords'] &&
         !object.metadata.?labels.orValue({}).exists(key, key in ['owner', 'fleet.metallb.io/cluster']))
+      message: metallb-ts never does this, so somebody else may have the token of this account (SECURITY.md)
+      reason: Forbidden
+    # Only administrators create and delete reservations. The notes of the controller have no spec.
+    - expression: >-
+        request.kind.kind != 'AddressReservation' || request.operation == 'UPDATE' ||
+        request.name.startsWith('service.') && (object == null || !has(variables.both[0].spec))
       message: metallb-ts never does this, so somebody else may have the token of this account (SECURITY.md)
       reason: Forbidden
 ---

@@ -4,12 +4,13 @@ import { addressesOf } from './address-lists.ts'
 import { stackOf } from './family.ts'
 import type { Bid, Ledger } from './ledger.ts'
 import { mismatchOf } from './pools.ts'
+import { displacedBy, moveFrom, whyPromised } from './promised.ts'
 import { isBuggy } from './ranges.ts'
 import {
   addressAvoided,
   addressesInTwoPools,
   addressInNoPool,
-  addressReserved,
+  addressOfOtherProgram,
   addressTaken,
   familyMismatch,
   poolMismatch,
@@ -50,17 +51,25 @@ export function place(ledger: Ledger, { service, terms }: Request, ips: readonly
 }
 
 /**
- * Whether the other users of these addresses share them with the Service. `bid` comes from `place`. A reserved address
+ * Whether the other users of these addresses share them with the Service. `bid` comes from `place`. An address from another program
  * is shared with nobody, but is not taken from a Service that has it: or else a tenant's Gateway could drive others out.
  */
-export function admit(ledger: Ledger, { service }: Request, bid: Bid): Found {
+export function admit(ledger: Ledger, request: Request, bid: Bid): Found {
+  const { service, reservation } = request
   for (const address of bid.ips.map(formatIp)) {
     const user = ledger.reserverOf(address, service.key)
     if (user !== undefined && !addressesOf(service).includes(address))
-      return no(addressReserved(address, user), [bid.pool])
+      return no(addressOfOtherProgram(address, user), [bid.pool])
+    const promised = whyPromised(ledger, request, address)
+    if (promised) return no(promised, [bid.pool])
   }
-  const conflict = ledger.conflict(service.key, bid)
-  return conflict ? no(addressTaken(service.key, bid.terms, conflict), [bid.pool]) : { ok: true, bid }
+  const conflict = ledger.conflict(service.key, bid, displacedBy(request))
+  if (!conflict) return { ok: true, bid }
+  if (reservation?.service !== '' || bid.terms.key !== '' || conflict.type === 'port')
+    return no(addressTaken(service.key, bid.terms, conflict), [bid.pool])
+  const [user = ''] = conflict.users
+  const message = `${user} has ${formatIp(conflict.ip)} of AddressReservation ${reservation.name}; ${moveFrom(user, service)}`
+  return no({ code: 'addressInUse', message }, [bid.pool])
 }
 
 /** Whether the Service can have exactly the addresses that it asks for. They must match its families and its pool, too. */

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds addresses for a Service that has none: exactly the requested ones, or the first of the requested pool, or the
+ * Finds addresses for a Service that has none: exactly the requested ones, or its last ones, or the first of the requested pool, or the
  * first that an automatic pool offers. All of them come from one pool. Nothing is booked here.
  */
+import { formatIp } from '../lib/ip.ts'
 import type { Pool } from '../model/pool.ts'
 import { namesOf } from '../model/wording.ts'
 import { allocateExactly, type Found, no } from './admit.ts'
@@ -10,6 +11,7 @@ import { familiesOf, primaryOf } from './family.ts'
 import type { Bid, Ledger } from './ledger.ts'
 import { automaticGroups, mismatchOf } from './pools.ts'
 import { suits, unlessHeldBack, whyNoneAutomatic, whyNothingFree } from './reasons.ts'
+import { recall } from './recall.ts'
 import { noPools, poolNotForService, singleStackWithTwo, unknownFamily, unknownPool } from './refusal.ts'
 import type { Request } from './request.ts'
 
@@ -27,6 +29,8 @@ function search(ledger: Ledger, request: Request): Found {
   if (stack === null) return no(unknownFamily(service.headless))
   if (wanted.ips.length > 0) return allocateExactly(ledger, request, wanted.ips)
   if (stack === 'dual' && service.ipFamilyPolicy === 'SingleStack') return no(singleStackWithTwo())
+  const bid = recall(ledger, request)
+  if (bid) return { ok: true, bid }
   return pool === '' ? allocateAutomatically(ledger, request) : allocateFromPool(ledger, request)
 }
 
@@ -44,7 +48,7 @@ function allocateAutomatically(ledger: Ledger, request: Request): Found {
   let lastChoice: Found | null = null
   for (const group of groups) {
     const found = choose(ledger, request, group)
-    if (found?.ok && !hasStranger(ledger, found.bid.ips)) return found
+    if (found?.ok && !isLastChoice(ledger, found.bid.ips)) return found
     lastChoice ??= found
   }
   if (lastChoice) return lastChoice
@@ -56,7 +60,7 @@ function allocateAutomatically(ledger: Ledger, request: Request): Found {
 /**
  * The first of `pools` that offers what the families and their policy ask for. PreferDualStack takes one address of
  * each family if a pool has both, else one of the primary family, else one of the other. A pool that has only
- * addresses of strangers left comes after the others.
+ * kept addresses or those of strangers left comes after the others.
  */
 function choose(ledger: Ledger, request: Request, pools: readonly Pool[]): Found | null {
   const { service, terms, stack } = request
@@ -68,7 +72,7 @@ function choose(ledger: Ledger, request: Request, pools: readonly Pool[]): Found
     const ips = families.map((family) => ledger.firstUsable(name, family, terms)).filter((ip) => ip !== null)
     if (ips.length === families.length) {
       const found = { ok: true, bid: { pool: name, ips, terms } } as const
-      if (!hasStranger(ledger, ips)) return found
+      if (!isLastChoice(ledger, ips)) return found
       lastChoice ??= found
     }
     const better = fallback === null || (fallback.ips[0]?.family !== primary && ips[0]?.family === primary)
@@ -77,6 +81,6 @@ function choose(ledger: Ledger, request: Request, pools: readonly Pool[]): Found
   return lastChoice ?? (fallback && service.ipFamilyPolicy === 'PreferDualStack' ? { ok: true, bid: fallback } : null)
 }
 
-function hasStranger(ledger: Ledger, ips: Bid['ips']): boolean {
-  return ips.some((ip) => ledger.takenAt(ip)?.by === 'stranger')
+function isLastChoice(ledger: Ledger, ips: Bid['ips']): boolean {
+  return ips.some((ip) => ledger.takenAt(ip)?.by === 'stranger' || ledger.promises.keptAt(formatIp(ip)).length > 0)
 }

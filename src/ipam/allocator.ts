@@ -15,7 +15,10 @@ import { Clashes, type Party } from './clashes.ts'
 import { isWritten, postpone, type Verdict, withHolding } from './converge.ts'
 import { convergeInSteps } from './converge-all.ts'
 import { Ledger } from './ledger.ts'
+import { Notes } from './notes.ts'
+import { reservationFor } from './promised.ts'
 import { requestOf } from './request.ts'
+import { Reservations } from './reservations.ts'
 import { review, type ServiceEvent } from './review.ts'
 import type { TakenAddresses } from './taken.ts'
 import { Waiting } from './waiting.ts'
@@ -49,6 +52,12 @@ type Applicants<One> = Readonly<{ size: number; keys(): Iterable<string>; get(ke
 
 export class Allocator<One extends Applicant> {
   readonly ledger = new Ledger([])
+  readonly notes = new Notes(this.ledger, (pools) => this.#waiting.free(pools))
+  readonly reservations = new Reservations(this.ledger, {
+    serviceOf: (key) => this.#applicants.get(key)?.service,
+    touch: (key) => this.touch(key),
+    free: (pools) => this.#waiting.free(pools),
+  })
   readonly #applicants: Applicants<One>
   readonly #isHeldBack: (service: Service) => boolean
   readonly #waiting = new Waiting()
@@ -87,6 +96,8 @@ export class Allocator<One extends Applicant> {
   gone(key: string): void {
     this.#waiting.remove(key)
     this.#dirty.delete(key)
+    this.notes.gone(key)
+    this.reservations.gone(key, this.ledger.leaseOf(key)?.ips ?? [])
     this.#waiting.free(this.ledger.release(key))
     this.#waiting.free(this.ledger.reserve(key, []))
     this.#foreign.delete(key)
@@ -115,6 +126,8 @@ export class Allocator<One extends Applicant> {
     if (!isNews) return false
     this.#pools = pools
     this.ledger.setPools(pools)
+    this.notes.configured()
+    this.reservations.configured()
     for (const key of this.#foreign.keys()) this.#unnoticed.add(key)
     return true
   }
@@ -139,11 +152,13 @@ export class Allocator<One extends Applicant> {
   /** Decides on all dirty Services, in steps that each take as long as one Service. Call `configure` first. */
   *work(): Generator<Decision<One> | null> {
     this.#wake()
+    if (this.#dirty.size === 0) this.reservations.choose()
     while (this.#dirty.size > 0) {
       if (this.#dirty.size < this.#applicants.size) yield* this.#wakeEarly()
       const services = [...this.#dirty].flatMap((key) => this.#applicants.get(key)?.service ?? [])
       this.#dirty.clear()
-      for (const step of convergeInSteps(this.ledger, services)) {
+      for (const service of services) this.reservations.seen(service)
+      for (const step of convergeInSteps(this.ledger, services, () => this.reservations.choose())) {
         const applicant = step && this.#applicants.get(step[0].key)
         yield applicant ? this.#settle(applicant, step[1]) : null
       }
@@ -197,7 +212,7 @@ export class Allocator<One extends Applicant> {
 
   #settle(applicant: One, verdict: Verdict): Decision<One> | null {
     const { service, said } = applicant
-    const { lease, events, waitsFor, freed } = verdict
+    const { lease, waitsFor, freed } = verdict
     if (!applicant.readable || this.#isHeldBack(service)) {
       // An address that it cannot keep is not replaced: nobody would be told of the new one.
       const keeps = lease?.ips.join() === service.ingress.map(({ ip }) => ip).join()
@@ -207,12 +222,20 @@ export class Allocator<One extends Applicant> {
     }
     this.#waiting.free(this.ledger.reserve(service.key, []))
     this.#unnoticed.add(service.key)
+    const events = [...verdict.events, ...this.notes.settled(service, lease)]
+    this.reservations.settled(service, lease)
     applicant.said = new Set(events.map(wordsOf))
     if (!isWritten(service, lease)) applicant.service = withHolding(service, lease ?? { ips: [], pool: null })
-    this.#waiting.set(applicant.service, waitsFor)
+    this.#waiting.set(applicant.service, waitsFor, waitsFor.length > 0 && this.#isSpecial(service))
     this.#waiting.free(freed)
     const news = events.filter((event) => !said?.has(wordsOf(event)))
     return { applicant, service, verdict, news, isFirst: said === null }
+  }
+
+  /** Whether freed room may serve this Service, although it serves no other that asks for the same. */
+  #isSpecial(service: Service): boolean {
+    const note = this.ledger.promises.noteOf(service.key)
+    return (note?.sharingKey ?? '') !== '' || reservationFor(this.ledger, service) !== undefined
   }
 
   #wake(): void {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Converges several Services in one turn: all of them after a restart or a change of pools, else those that changed.
- * First come those that may keep all they have, then the other holders, then those without an address, and last those
- * that would like a second one. Among equals more addresses come first, then the older Service, then the key. If two
+ * First come those that may keep all they have, then those with a reservation or a last address, then the other holders,
+ * then those without an address, and last those that would like a second one. Among equals more addresses come first, then the older Service, then the key. If two
  * cannot both keep what they hold, the one that changed last loses it: it may have taken a port of the other while no
  * controller was leading. The result depends on nothing else, so that `simulate` can predict it. Unlike in MetalLB, no
  * Service that moves gets the address of one that could have stayed.
@@ -13,12 +13,14 @@ import type { Service } from '../model/service.ts'
 import { converge, lacksSecond, prefersTwo, secondFrom, settle, type Verdict } from './converge.ts'
 import { primaryOf, stackOf } from './family.ts'
 import type { Bid, Ledger } from './ledger.ts'
+import { reservationFor } from './promised.ts'
+import { recalled } from './recall.ts'
 import { type Request, requestOf } from './request.ts'
 import { hasAddress, review } from './review.ts'
 
 type Turn = Readonly<{
   ledger: Ledger
-  /** Services that keep an address and would like a second one. */
+  /** Services that keep an address and would like a second one, or wait for the address of their reservation. */
   extending: Service[]
   /** Pools where a Service freed room before its verdict, by its key. */
   left: Map<string, readonly string[]>
@@ -32,9 +34,13 @@ export function* convergeAll(ledger: Ledger, services: Iterable<Service>): Gener
 /**
  * Like `convergeAll`, in steps that each take as long as one Service; null: there is no verdict yet. The caller may
  * pause between two steps, but must not converge other Services meanwhile, because addresses that will be kept may not
- * be booked yet.
+ * be booked yet. `onBooked` is called when they are, and before any Service gets a new address.
  */
-export function* convergeInSteps(ledger: Ledger, services: Iterable<Service>): Generator<ServedService> {
+export function* convergeInSteps(
+  ledger: Ledger,
+  services: Iterable<Service>,
+  onBooked = () => {},
+): Generator<ServedService> {
   const turn: Turn = { ledger, extending: [], left: new Map() }
   const leaving = yield* keep(turn, byChange(services))
   // All of these give up what they hold. Releasing it first lets each of them have what another one leaves.
@@ -44,7 +50,9 @@ export function* convergeInSteps(ledger: Ledger, services: Iterable<Service>): G
   }
   // Two that share an address and change their key together conflicted with each other before. Now both may stay.
   const others = yield* keep(turn, leaving)
-  for (const step of serve(ledger, inOrder(others))) yield step && decided(turn, ...step)
+  onBooked()
+  const newcomers = yield* welcome(turn, inOrder(others))
+  for (const step of serve(ledger, newcomers)) yield step && decided(turn, ...step)
   for (const service of inOrder(turn.extending)) yield decided(turn, service, converge(ledger, service))
 }
 
@@ -59,7 +67,8 @@ function* keep(turn: Turn, services: readonly Service[]): Generator<ServedServic
     }
     const request = requestOf(service, ledger)
     const found = review(ledger, request)
-    if (found.kept && !lacksSecond(request, found.kept)) {
+    const awaitsChoice = request.reservation?.addresses.length === 0
+    if (found.kept && !lacksSecond(request, found.kept) && !awaitsChoice) {
       yield decided(turn, service, settle(ledger, request, found))
       continue
     }
@@ -68,6 +77,24 @@ function* keep(turn: Turn, services: readonly Service[]): Generator<ServedServic
       extending.push(service)
     } else others.push(service)
     yield null
+  }
+  return others
+}
+
+/** Serves the Services that have a reservation, or can have their last address again. Returns the others. */
+function* welcome(turn: Turn, services: readonly Service[]): Generator<ServedService, Service[]> {
+  const { ledger, extending } = turn
+  const others: Service[] = []
+  for (const service of services) {
+    const isKnown = ledger.promises.noteOf(service.key) || reservationFor(ledger, service)
+    const request = isKnown && service.type === 'LoadBalancer' ? requestOf(service, ledger) : null
+    const bid = request && recalled(ledger, request)
+    if (bid && lacksSecond(request, bid)) {
+      ledger.claim(service.key, bid)
+      extending.push(service)
+      yield null
+    } else if (bid || request?.reservation) yield decided(turn, service, converge(ledger, service))
+    else others.push(service)
   }
   return others
 }

@@ -9,11 +9,11 @@
  *  8 not admitted any more: clear             9 another pool is requested: clear
  * 10 the request is invalid: say so, keep    11 other addresses are requested: clear
  * 12 PreferDualStack with one address: add one of the other family from the same pool
- * 13 none left: allocate
+ * 13 none left: allocate, its last addresses first
  *
  * Unlike in MetalLB, row 12 needs cluster IPs of both families and no requested addresses: otherwise the next
  * convergence would remove the second address again. Cluster IPs without a family (row 7) keep only addresses that row
- * 8 admits. Row 10 is also for an address that a GlobalService asks for, and that the Service cannot have.
+ * 8 admits. Row 10 is also for an address of a GlobalService or a reservation, which the Service cannot have.
  */
 
 import { formatIp, type Ip, otherFamily } from '../lib/ip.ts'
@@ -22,6 +22,8 @@ import type { Service } from '../model/service.ts'
 import { join } from '../model/wording.ts'
 import { allocate } from './allocate.ts'
 import type { Bid, Lease, Ledger } from './ledger.ts'
+import { displacedBy } from './promised.ts'
+import { notTakenBack } from './recall.ts'
 import { FAMILY_NAME, notConfigured, quoted, type Refusal } from './refusal.ts'
 import { isOpen, type Request, requestOf } from './request.ts'
 import { allocationFailed, normal, type Review, review, type ServiceEvent, warning } from './review.ts'
@@ -64,7 +66,7 @@ export function settle(
   { kept, events, settled, refusal, waitsFor = [] }: Review,
 ): Verdict {
   const { service } = request
-  const freed = kept ? ledger.claim(service.key, kept) : ledger.release(service.key)
+  const freed = kept ? book(ledger, request, kept) : ledger.release(service.key)
   const step = settled ? { events: [], refusal, waitsFor } : complete(ledger, request, kept)
   const lease = ledger.leaseOf(service.key)
   return {
@@ -74,6 +76,15 @@ export function settle(
     waitsFor: step.waitsFor,
     freed,
   }
+}
+
+/** Claims the addresses. In a move, the other Service loses them in the same step. Returns the pools where room was freed. */
+function book(ledger: Ledger, request: Request, bid: Bid): readonly string[] {
+  const from = displacedBy(request)
+  const had = ledger.leaseOf(from)?.ips
+  const isMove =
+    had && bid.ips.map(formatIp).some((ip) => had.includes(ip) && request.reservation?.addresses.includes(ip))
+  return [...(isMove ? ledger.release(from) : []), ...ledger.claim(request.service.key, bid)]
 }
 
 type Step = Pick<Verdict, 'events' | 'refusal' | 'waitsFor'>
@@ -120,9 +131,10 @@ function allocateAnew(ledger: Ledger, request: Request): Step {
   if (!found.ok) {
     return { ...refused(key, found.refusal), waitsFor: found.waitsFor }
   }
-  ledger.claim(key, found.bid)
+  const lost = notTakenBack(ledger, request, found.bid.ips)
+  book(ledger, request, found.bid)
   const event = normal('IPAllocated', `Assigned IP ${quoted(found.bid.ips)}`)
-  const events = [event, ...ofTaken(ledger, request, found.bid.ips)]
+  const events = [event, ...lost, ...ofTaken(ledger, request, found.bid.ips)]
   return { events, refusal: null, waitsFor: secondFrom(ledger, request, found.bid) }
 }
 

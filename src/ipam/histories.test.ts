@@ -5,6 +5,7 @@ import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { Cluster } from '../../test/ipam/cluster.ts'
 import { label, pinned, pool, service } from '../../test/ipam/objects.ts'
+import { playStaying } from '../../test/ipam/staying.ts'
 import { formatIp, parseIp } from '../lib/ip.ts'
 import type { Pool } from '../model/pool.ts'
 import type { Service } from '../model/service.ts'
@@ -340,6 +341,12 @@ test('property: nobody waits for a first address that somebody got as a second o
     fc.property(aHistory, together, (history, changed) => assertFirst(turnOf(history, changed))),
     { numRuns: 500 },
   )
+})
+
+// test/failures/address-histories.test.ts plays 10,000.
+test('histories: beside a greedy neighbour and with dying leaders, no kept or reserved address goes elsewhere', () => {
+  const tally = playStaying(Number(process.env['FUZZ_RUNS'] ?? 500))
+  for (const [what, count] of Object.entries(tally)) assert.ok(count >= 50, `only ${count} times ${what}`)
 })
 
 /** Every address that the pool may assign, in the order of the spec. */

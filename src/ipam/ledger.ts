@@ -6,6 +6,7 @@ import { type Family, formatIp, type Ip, parseIp, sameIp } from '../lib/ip.ts'
 import type { Pool } from '../model/pool.ts'
 import { PoolIndex } from '../model/pool-index.ts'
 import { AddressLists } from './address-lists.ts'
+import { Promises } from './promises.ts'
 import { isBuggy, UNBOUNDED } from './ranges.ts'
 import { Room } from './room.ts'
 import type { SharingConflict, Terms } from './sharing.ts'
@@ -44,6 +45,8 @@ export class Ledger {
   /** Also addresses of no pool: a later pool may have them. */
   readonly #reserved = new AddressLists()
   #taken: TakenAddresses = new Map()
+  /** Also of addresses of no pool. */
+  readonly promises = new Promises((address) => this.#mark(address))
 
   constructor(pools: readonly Pool[]) {
     this.setPools(pools)
@@ -68,6 +71,7 @@ export class Ledger {
     }
     for (const { room, bits } of this.#placed(this.#reserved.addresses())) room.reserve(bits)
     for (const address of this.#taken.keys()) this.#mark(address)
+    this.promises.remarkAll()
   }
 
   /** Sets all addresses that something else than a Service has. Leases stay. Returns the pools where room was freed. */
@@ -88,7 +92,11 @@ export class Ledger {
   /** Returns the pool of the address, as a list. */
   #mark(address: string): readonly string[] {
     const placed = this.#placed([address])
-    for (const { room, bits } of placed) room.mark(bits, this.#taken.get(address))
+    const taken = this.#taken.get(address)
+    // A promise counts more than the answer of a stranger.
+    const promised = taken && taken.by !== 'stranger' ? undefined : this.promises.at(address)
+    for (const { room, bits } of placed)
+      room.mark(bits, promised ? { ...promised, ip: { family: room.family, bits } } : taken)
     return placed.map(({ pool }) => pool)
   }
 
@@ -119,11 +127,11 @@ export class Ledger {
     return this.#holdings.get(service)?.lease ?? null
   }
 
-  /** Why the other users of these addresses do not share them with `service`; null: there is no conflict. */
-  conflict(service: string, { pool, ips, terms }: Bid): (SharingConflict & { ip: Ip }) | null {
+  /** Why the other users of these addresses do not share them with `service` when `leaving` has left; null: they do. */
+  conflict(service: string, { pool, ips, terms }: Bid, leaving = ''): (SharingConflict & { ip: Ip }) | null {
     const rooms = this.#roomsOf(pool)
     for (const ip of ips) {
-      const conflict = rooms[ip.family].conflict(ip.bits, service, terms)
+      const conflict = rooms[ip.family].conflict(ip.bits, [service, leaving], terms)
       if (conflict) return { ...conflict, ip }
     }
     return null
@@ -144,8 +152,8 @@ export class Ledger {
     return this.#roomsOf(pool)[family].firstUnderKey(terms)
   }
 
-  /** How many addresses of one family are assigned or withheld, and how many the pool has. */
-  fill(pool: string, family: Family): Pick<Room, 'assigned' | 'capacity' | 'withheld' | 'firstWithheld'> {
+  /** How many addresses of one family are assigned, withheld or kept, and how many the pool has. */
+  fill(pool: string, family: Family): Pick<Room, 'assigned' | 'capacity' | 'withheld' | 'firstWithheld' | 'kept'> {
     return this.#roomsOf(pool)[family]
   }
 

@@ -38,6 +38,10 @@ export const REFUSAL_CODES = [
   'sharingKeyMismatch',
   'trafficPolicyMismatch',
   'portInUse',
+  'addressKept',
+  'addressReserved',
+  'unknownReservation',
+  'invalidReservation',
 ] as const
 
 export type RefusalCode = (typeof REFUSAL_CODES)[number]
@@ -136,7 +140,7 @@ export type Fill = Readonly<{
   capacity: bigint
   /** Addresses that something else than a Service has, and the first of them. */
   withheld?: bigint
-  firstWithheld?: Taken | undefined
+  firstWithheld?: Pick<Taken, 'ip' | 'what'> | undefined
 }>
 
 /** The pools that could serve this Service are full; `asked` is the requested one, or empty. */
@@ -188,7 +192,7 @@ export function addressAvoided(ip: Ip, pool: string): Refusal {
 }
 
 /** Another program has written the address into the status of `user`. */
-export function addressReserved(address: string, user: string): Refusal {
+export function addressOfOtherProgram(address: string, user: string): Refusal {
   const message = `address also in use by ${user}: another program has written ${address} into its status; ask for another address`
   return { code: 'addressInUse', message }
 }

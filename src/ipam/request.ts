@@ -2,11 +2,13 @@
 import { formatIp, type Ip, parseIp, sameIp } from '../lib/ip.ts'
 import { annotation } from '../model/annotations.ts'
 import { FLEET_ADDRESS } from '../model/fleet.ts'
+import type { Reservation } from '../model/reservation.ts'
 import type { Service } from '../model/service.ts'
 import { quote } from '../model/wording.ts'
 import { addressesIn } from './address-lists.ts'
 import { type Stack, stackOf } from './family.ts'
 import type { Ledger } from './ledger.ts'
+import { bound } from './promised.ts'
 import type { Refusal } from './refusal.ts'
 import { type Terms, termsOf } from './sharing.ts'
 
@@ -22,21 +24,24 @@ export type Request = Readonly<{
   terms: Terms
   /** The families of the cluster IPs, which the load balancer's addresses must match; null: they are invalid. */
   stack: Stack | null
+  /** The reservation that `wanted` comes from. */
+  reservation?: Reservation
 }>
 
 /**
  * Reads what a Service asks for. An invalid list of addresses becomes a refusal in `wanted`. Without `pools`,
- * spec.externalIPs asks for nothing.
+ * spec.externalIPs asks for nothing, and reservations only count with a whole ledger.
  */
-export function requestOf(service: Service, pools?: Pick<Ledger, 'poolAt'>): Request {
+export function requestOf(service: Service, pools?: Pick<Ledger, 'poolAt'> | Ledger): Request {
   const wanted = wantedIps(service)
-  return {
+  const request = {
     service,
     pool: annotation(service, 'address-pool') ?? '',
     wanted: pools && isOpen(wanted) ? externalWish(service, pools) : wanted,
     terms: termsOf(service),
     stack: service.headless ? null : stackOf(service.clusterFamilies),
   }
+  return pools && 'promises' in pools ? bound(pools, request) : request
 }
 
 /** Whether the Service leaves the choice of its addresses to us. */

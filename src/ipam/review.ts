@@ -57,12 +57,12 @@ export function review(ledger: Ledger, request: Request): Review {
 type Missed = Found & { ok: false }
 
 /**
- * Why the Service cannot have the address that a GlobalService asks for; null: it can, or there is none. Clients use what
+ * Why the Service cannot have the address that a GlobalService or a reservation has for it; null: it can, or there is none. Clients use what
  * it has, so it only moves to an address that it gets. If the Service itself asks for one, it gives up the other one at
  * once, as in MetalLB.
  */
 function missedShared(ledger: Ledger, request: Request, ips: readonly Ip[]): Missed | null {
-  if (request.service.annotations[FLEET_ADDRESS] === undefined) return null
+  if (request.service.annotations[FLEET_ADDRESS] === undefined && !request.reservation) return null
   const found = allocateExactly(ledger, request, ips)
   return found.ok ? null : found
 }

@@ -3,12 +3,19 @@
 import assert from 'node:assert/strict'
 import type { Family, Ip } from '../lib/ip.ts'
 import type { Pool } from '../model/pool.ts'
+import type { Promised } from './promises.ts'
 import { capacityOf, FreeRanges } from './ranges.ts'
 import { type SharingConflict, type Terms, Usage } from './sharing.ts'
 import { entryAt, first, firstIndex, insert, rankOf, remove, sizeOf, type Tree } from './sorted-tree.ts'
 import type { Taken } from './taken.ts'
 
 type Left = Readonly<{ position: bigint; ports: readonly string[]; isLast: boolean }>
+
+/** Why an address is not simply free. */
+export type Mark = Taken | (Promised & Pick<Taken, 'ip'>)
+
+/** An order of kept addresses: by time, then by position. */
+const POSITION_BITS = 130n
 
 /** One family of one pool: which Services use which address, and which address comes next. */
 export class Room {
@@ -19,10 +26,12 @@ export class Room {
   readonly #usages = new Map<bigint, Usage>()
   /** Addresses that are not free although they may have no user (`Ledger.reserve`). */
   readonly #reserved = new Set<bigint>()
-  /** Addresses that something else than a Service has (taken.ts). They are not in `#free`, even without a user. */
-  readonly #taken = new Map<bigint, Taken>()
+  /** Addresses that something else than a Service has (taken.ts), or that are promised. They are never in `#free`. */
+  readonly #taken = new Map<bigint, Mark>()
   /** The positions of those without a user that a stranger has. */
   #lastChoices: Positions = null
+  /** Those without a user that are kept, oldest first (`#rankOf`). */
+  #kept: Positions = null
   /** The positions of the others without a user. */
   #withheld: Positions = null
   #assigned = 0n
@@ -45,21 +54,28 @@ export class Room {
     return BigInt(sizeOf(this.#withheld))
   }
 
-  /** Who has the first of these. */
-  get firstWithheld(): Taken | undefined {
+  /** The number of addresses that are kept for deleted Services, and have no user. */
+  get kept(): number {
+    return sizeOf(this.#kept)
+  }
+
+  /** Who has the first withheld address. */
+  get firstWithheld(): Mark | undefined {
     const entry = first(this.#withheld)
     return entry ? this.#taken.get(this.#free.addressAt(entry.key)) : undefined
   }
 
   /**
    * The first address in the order of the pool that is free, or in use by Services that share it on these terms. If there
-   * is none, the first that a stranger has.
+   * is none, the one that is kept longest, and then the first that a stranger has.
    */
   firstUsable(terms: Terms): Ip | null {
     const free = this.#free.firstFree()
     const shared = this.#shared.get(terms.key)?.firstWithout(terms.ports) ?? null
     const isOpen = shared !== null && this.#isShareable(this.#free.addressAt(shared))
-    const position = isOpen && (free === null || shared < free) ? shared : (free ?? first(this.#lastChoices)?.key)
+    const kept = first(this.#kept)?.key
+    const last = kept === undefined ? first(this.#lastChoices)?.key : BigInt.asUintN(Number(POSITION_BITS), kept)
+    const position = isOpen && (free === null || shared < free) ? shared : (free ?? last)
     return position === undefined ? null : { family: this.family, bits: this.#free.addressAt(position) }
   }
 
@@ -75,7 +91,7 @@ export class Room {
   }
 
   /** Sets who else has the address; undefined: nobody. A Service that uses it keeps it. */
-  mark(bits: bigint, taken: Taken | undefined): void {
+  mark(bits: bigint, taken: Mark | undefined): void {
     const isUnused = !this.#usages.has(bits) && !this.#reserved.has(bits)
     if (isUnused) this.#take(bits)
     if (taken) this.#taken.set(bits, taken)
@@ -90,8 +106,8 @@ export class Room {
     return position === null ? null : { family: this.family, bits: this.#free.addressAt(position) }
   }
 
-  conflict(bits: bigint, service: string, terms: Terms): SharingConflict | null {
-    return this.#usages.get(bits)?.conflict(service, terms) ?? null
+  conflict(bits: bigint, [service, leaving]: readonly [string, string], terms: Terms): SharingConflict | null {
+    return this.#usages.get(bits)?.conflict(service, terms, leaving) ?? null
   }
 
   usersOf(bits: bigint): Iterable<string> {
@@ -147,6 +163,7 @@ export class Room {
     const by = this.#taken.get(bits)?.by
     if (by === undefined) this.#free.take(position)
     else if (by === 'stranger') this.#lastChoices = remove(this.#lastChoices, position)
+    else if (by === 'kept') this.#kept = remove(this.#kept, this.#rankOf(bits))
     else this.#withheld = remove(this.#withheld, position)
     this.#assigned++
   }
@@ -156,8 +173,14 @@ export class Room {
     const by = this.#taken.get(bits)?.by
     if (by === undefined) this.#free.giveBack(position)
     else if (by === 'stranger') this.#lastChoices = insert(this.#lastChoices, position, null)
+    else if (by === 'kept') this.#kept = insert(this.#kept, this.#rankOf(bits), null)
     else this.#withheld = insert(this.#withheld, position, null)
     this.#assigned--
+  }
+
+  #rankOf(bits: bigint): bigint {
+    const mark = this.#taken.get(bits)
+    return (BigInt(mark?.by === 'kept' ? Math.floor(mark.sinceMs) : 0) << POSITION_BITS) | this.#free.positionOf(bits)
   }
 
   #vacate(key: string, { position, ports, isLast }: Left): void {

@@ -60,23 +60,27 @@ export class Usage {
     return this.#users.keys()
   }
 
-  /** Why `service` may not use this address together with the others; null: it may. It never conflicts with itself. */
-  conflict(service: string, terms: Terms): SharingConflict | null {
-    const theirs = this.#termsOfOthers(service)
+  /**
+   * Why `service` may not use this address together with the others; null: it may. It never conflicts with itself, or with
+   * the Service `leaving`.
+   */
+  conflict(service: string, terms: Terms, leaving = ''): SharingConflict | null {
+    const ignored = [service, leaving]
+    const theirs = this.#termsOfOthers(ignored)
     if (theirs === undefined) return null
-    if (terms.key === '' || terms.key !== theirs.key) return { type: 'key', users: this.#others(service), theirs }
+    if (terms.key === '' || terms.key !== theirs.key) return { type: 'key', users: this.#others(ignored), theirs }
     for (const port of terms.ports) {
       const user = this.#portOwners.get(port)
-      if (user !== undefined && user !== service) return { type: 'port', port, user }
+      if (user !== undefined && !ignored.includes(user)) return { type: 'port', port, user }
     }
     return null
   }
 
   /** Sorted by key: in the order of arrival, the same refusal would have another message after a restart. */
-  #others(service: string): string[] {
+  #others(ignored: readonly string[]): string[] {
     const others: string[] = []
     for (const user of this.#users.keys()) {
-      if (user === service) continue
+      if (ignored.includes(user)) continue
       const rank = others.findIndex((other) => user < other)
       others.splice(rank < 0 ? others.length : rank, 0, user)
       if (others.length > NAMED) others.pop()
@@ -84,9 +88,9 @@ export class Usage {
     return others
   }
 
-  /** The terms of any other user: of two users at most one is `service`. */
-  #termsOfOthers(service: string): Terms | undefined {
-    for (const [user, terms] of this.#users) if (user !== service) return terms
+  /** The terms of any other user. */
+  #termsOfOthers(ignored: readonly string[]): Terms | undefined {
+    for (const [user, terms] of this.#users) if (!ignored.includes(user)) return terms
     return undefined
   }
 

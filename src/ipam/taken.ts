@@ -80,6 +80,6 @@ export function unfitForPools(taken: TakenAddresses, services: Iterable<Service>
 }
 
 /** `192.0.2.1 is a gateway of the nodes`. */
-export function sentenceAbout({ ip, what }: Taken): string {
+export function sentenceAbout({ ip, what }: Pick<Taken, 'ip' | 'what'>): string {
   return `${formatIp(ip)} is ${what}`
 }

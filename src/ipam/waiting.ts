@@ -10,7 +10,7 @@ import { formatIp } from '../lib/ip.ts'
 import { compareTexts } from '../lib/order.ts'
 import type { Service } from '../model/service.ts'
 import type { Ledger } from './ledger.ts'
-import { requestOf } from './request.ts'
+import { isOpen, requestOf } from './request.ts'
 import { firstIndex } from './sorted-tree.ts'
 
 /** How many Services of a queue one piece of freed room can serve. */
@@ -26,12 +26,15 @@ export class Waiting {
   /** Pool → how often room was freed in it since the last `wake`. */
   readonly #freed = new Map<string, number>()
 
-  /** Replaces the pools that this Service waits for. With an empty list it no longer waits. */
-  set(service: Service, pools: readonly string[]): void {
+  /**
+   * Replaces the pools that this Service waits for. With an empty list it no longer waits. `isSpecial`: it has a
+   * reservation or a shared last address, and so a queue of its own.
+   */
+  set(service: Service, pools: readonly string[], isSpecial = false): void {
     this.remove(service.key)
     if (pools.length === 0) return
     const waiter = { key: service.key, createdMs: service.createdMs }
-    const queue = queueOf(service, pools)
+    const queue = isSpecial ? service.key : queueOf(service, pools)
     this.#places.set(service.key, { waiter, queue, pools })
     for (const pool of pools) {
       const queues = this.#queues.get(pool) ?? new Map<string, Waiter[]>()
@@ -84,6 +87,7 @@ function queueOf(service: Service, pools: readonly string[]): string {
     service.ipFamilies[0] ?? '',
     wanted.ok ? wanted.ips.map(formatIp) : [],
     service.externalIps,
+    isOpen(wanted) && service.externalIps.length === 0 ? '' : service.namespace,
     service.ingress.map(({ ip }) => ip),
     terms.key,
     terms.key === '' ? [] : terms.ports,

@@ -51,6 +51,7 @@ export const SERVICE_BGP_STATUSES = resourceOf('metallb.io/v1beta1', 'servicebgp
 export const BGP_SESSION_STATES = resourceOf('metallb.io/v1beta1', 'bgpsessionstates', 'BGPSessionState')
 export const CONFIGURATION_STATES = resourceOf('metallb.io/v1beta1', 'configurationstates', 'ConfigurationState')
 export const GLOBAL_SERVICES = resourceOf('fleet.metallb.io/v1alpha1', 'globalservices', 'GlobalService')
+export const ADDRESS_RESERVATIONS = resourceOf('ipam.metallb.io/v1alpha1', 'addressreservations', 'AddressReservation')
 /** Of ExternalDNS. */
 export const DNS_ENDPOINTS = resourceOf('externaldns.k8s.io/v1alpha1', 'dnsendpoints', 'DNSEndpoint')
 

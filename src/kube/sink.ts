@@ -9,15 +9,25 @@
  *   BGPPeer             PATCH bgppeers/NAME/status             merge patch
  *   GlobalService       PATCH globalservices/NAME/status       merge patch
  *   ConfigurationState  PATCH configurationstates/NAME/status  server-side apply; POST where there is none yet
+ *   AddressReservation  PATCH addressreservations/NAME         merge patch; a note: server-side apply, or DELETE
  *   events              POST, then PATCH for repetitions       events.ts
  */
 import { type Clock, sleep } from '../lib/clock.ts'
 import { Fault } from '../lib/fault.ts'
-import { type EventWrite, keyOf, type ObjectSink, type StatusWrite, type WriteOutcome } from '../lib/object.ts'
+import {
+  type EventWrite,
+  isNote,
+  keyOf,
+  type ObjectSink,
+  RESERVATION,
+  type StatusWrite,
+  type WriteOutcome,
+} from '../lib/object.ts'
 import { fieldAt, textAt } from '../lib/unchecked.ts'
 import { APPLY_PATCH, hasCode, type KubeApi, KubeFault, type KubeRequest, MERGE_PATCH } from './api.ts'
 import { EventRecorder } from './events.ts'
 import {
+  ADDRESS_RESERVATIONS,
   BGP_PEERS,
   CONFIGURATION_STATES,
   GLOBAL_SERVICES,
@@ -84,7 +94,7 @@ export class KubeSink implements ObjectSink {
   async writeStatus(write: StatusWrite): Promise<WriteOutcome> {
     const { kind, namespace, name } = write.object
     try {
-      const answer = kind === 'ConfigurationState' ? await this.#applyKnown(write) : await this.#patchStatus(write)
+      const answer = await this.#request(write)
       const resourceVersion = textAt(answer, 'metadata', 'resourceVersion')
       if (resourceVersion === '') return { type: 'written' }
       this.#options.versions.wrote(keyOf(kind, namespace, name), resourceVersion)
@@ -103,6 +113,26 @@ export class KubeSink implements ObjectSink {
   /** Resolves when no status write that was sent before can take effect any more. */
   async landed(): Promise<void> {
     await Promise.allSettled(this.#underWay)
+  }
+
+  #request(write: StatusWrite): Promise<unknown> {
+    if (isNote(write.object)) return this.#writeNote(write)
+    return write.object.kind === 'ConfigurationState' ? this.#applyKnown(write) : this.#patchStatus(write)
+  }
+
+  #writeNote(write: StatusWrite): Promise<unknown> {
+    const { object, status } = write
+    const { kind, namespace, name } = object
+    const path = statusPath(write)
+    if (Object.keys(status).length === 0) return this.#send(kind, { method: 'DELETE', path })
+    const { group, version } = ADDRESS_RESERVATIONS
+    return this.#send(kind, {
+      method: 'PATCH',
+      path,
+      query: { fieldManager: FIELD_MANAGERS.controller, force: 'true' },
+      contentType: APPLY_PATCH,
+      body: { apiVersion: `${group}/${version}`, kind, metadata: { name, namespace }, status },
+    })
   }
 
   #patchStatus(write: StatusWrite): Promise<unknown> {
@@ -207,6 +237,8 @@ export class KubeSink implements ObjectSink {
 }
 
 function statusPath({ object: { kind, namespace, name } }: StatusWrite): string {
+  // The kind has no subresource, so that one request creates a note with its status.
+  if (kind === RESERVATION) return pathOf(ADDRESS_RESERVATIONS, { namespace, name })
   const resource = RESOURCES[kind]
   if (!resource) throw new TypeError(`nobody writes the status of a ${kind} here`)
   return pathOf(resource, { namespace, name, subresource: 'status' })

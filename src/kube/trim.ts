@@ -40,6 +40,7 @@ const SECTIONS: Readonly<Record<string, Sections>> = {
   BGPSessionState: only('status'),
   ConfigurationState: only('status'),
   GlobalService: only('spec', 'status'),
+  AddressReservation: only('spec', 'status'),
 }
 /** Other kinds of metallb.io that users write; nobody reads their status. */
 const SPEC_ONLY = only('spec')

@@ -112,5 +112,13 @@ export interface ObjectSink {
 /** The annotation with which an IPAddressPool or a BGPPeer names the objects that it replaces (model/replaces.ts). */
 export const REPLACES = 'metallb.io/replaces'
 
+/** The kind that reserves addresses and remembers who had them (model/reservation.ts). */
+export const RESERVATION = 'AddressReservation'
+
+/** Whether this AddressReservation is a note of the controller. Its first status creates it, and an empty one deletes it. */
+export function isNote({ kind, name }: Pick<ObjectRef, 'kind' | 'name'>): boolean {
+  return kind === RESERVATION && name.startsWith('service.')
+}
+
 /** How many entries of a Service's spec.externalIPs are read. A tenant can write any number; a Gateway has 16 at most. */
 export const MOST_EXTERNAL_IPS = 16

@@ -9,6 +9,89 @@ type Versions = Readonly<Record<string, Structural>>
 
 /** Group → kind → version → schema. */
 export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versions>>>> = {
+  'ipam.metallb.io': {
+    AddressReservation: {
+      v1alpha1: {
+       "type": "object",
+       "properties": {
+        "apiVersion": {
+         "type": "string"
+        },
+        "kind": {
+         "type": "string"
+        },
+        "metadata": {
+         "type": "object"
+        },
+        "spec": {
+         "type": "object",
+         "properties": {
+          "addresses": {
+           "type": "array",
+           "items": {
+            "type": "string"
+           }
+          },
+          "namespaces": {
+           "type": "array",
+           "items": {
+            "type": "string"
+           }
+          },
+          "pool": {
+           "type": "string"
+          },
+          "service": {
+           "type": "string"
+          },
+          "takeFrom": {
+           "type": "string"
+          }
+         }
+        },
+        "status": {
+         "type": "object",
+         "properties": {
+          "addresses": {
+           "type": "array",
+           "items": {
+            "type": "string"
+           }
+          },
+          "backends": {
+           "type": "string"
+          },
+          "keepSeconds": {
+           "type": "integer",
+           "format": "int64"
+          },
+          "message": {
+           "type": "string"
+          },
+          "ports": {
+           "type": "array",
+           "items": {
+            "type": "string"
+           }
+          },
+          "service": {
+           "type": "string"
+          },
+          "sharingKey": {
+           "type": "string"
+          },
+          "since": {
+           "type": "string"
+          },
+          "state": {
+           "type": "string"
+          }
+         }
+        }
+       }
+      },
+    },
+  },
   'metallb.io': {
     BFDProfile: {
       v1beta1: {
@@ -679,6 +762,9 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
            "type": "boolean",
            "default": false
           },
+          "keepFor": {
+           "type": "string"
+          },
           "serviceAllocation": {
            "type": "object",
            "properties": {
@@ -729,6 +815,9 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
            "type": "string"
           },
           "inUse": {
+           "type": "string"
+          },
+          "kept": {
            "type": "string"
           }
          },

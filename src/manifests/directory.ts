@@ -206,8 +206,11 @@ class Directory implements ObjectSource, ObjectSink {
     return isDeepStrictEqual(before?.object, object) ? null : object
   }
 
-  #publish(events: readonly ObjectEvent[]): void {
-    if (this.#options.role === 'controller') this.#tidy(events)
+  #publish(changes: readonly ObjectEvent[]): void {
+    const isController = this.#options.role === 'controller'
+    if (isController) this.#tidy(changes)
+    const remembered = isController && this.#isFirst ? this.#statuses.reservations() : []
+    const events = [...remembered.map((object) => ({ type: 'applied', object }) as const), ...changes]
     const problems = this.#currentProblems()
     if (!isDeepStrictEqual(problems, this.#problems)) {
       this.#problems = problems

@@ -5,7 +5,7 @@
  */
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import { type KubeObject, refOf, type StatusWrite } from '../lib/object.ts'
+import { isNote, type KubeObject, RESERVATION, refOf, type StatusWrite } from '../lib/object.ts'
 import { generalProblem, type ObjectRef, type Problem } from '../lib/problem.ts'
 import { fieldsOf, isRecord, parsedJson, textAt } from '../lib/unchecked.ts'
 import { type FileReading, readFile } from './files.ts'
@@ -22,7 +22,9 @@ export type Written = Readonly<{
 type Known = Readonly<{ id: string; written: Written | undefined; problem?: Problem }>
 
 /** The kinds that users write into files and that get a status from us. */
-const WITH_STATUS = ['Service', 'IPAddressPool']
+const WITH_STATUS = ['Service', 'IPAddressPool', RESERVATION]
+
+const RESERVATIONS = 'ipam.metallb.io/v1alpha1'
 
 export class WrittenStatuses {
   readonly #files: StatusFiles
@@ -38,6 +40,22 @@ export class WrittenStatuses {
     return this.#known.get(statusPath(refOf(manifest)))?.written
   }
 
+  /** What an earlier controller wrote about AddressReservations, as objects without a spec. Unreadable files are left out. */
+  reservations(): readonly KubeObject[] {
+    return this.#files.list(folderOf(RESERVATION)).flatMap((path) => {
+      const reading = readFile(join(this.#files.root, path), undefined)
+      const { status, metadata } = fieldsOf(reading.type === 'read' ? parsedJson(String(reading.bytes)) : null)
+      const place = { namespace: textAt(metadata, 'namespace'), name: textAt(metadata, 'name') }
+      if (statusPath({ kind: RESERVATION, ...place }) !== path || !isRecord(status)) return []
+      return {
+        apiVersion: RESERVATIONS,
+        kind: RESERVATION,
+        metadata: { ...place, labels: {}, annotations: {} },
+        status,
+      }
+    })
+  }
+
   problems(): Problem[] {
     return [...this.#known.values()].flatMap(({ problem }) => problem ?? [])
   }
@@ -48,9 +66,13 @@ export class WrittenStatuses {
     // The Service was deleted meanwhile: a file now would give the address to a later one of that name.
     if (kind === 'Service' && !manifest) return false
     const path = statusPath(write.object)
+    if (isNote(write.object) && Object.keys(write.status).length === 0) {
+      this.#files.remove(path)
+      return true
+    }
     const written = rewrite(this.#known.get(path)?.written, write, manifest)
     const { status, annotations } = written
-    const apiVersion = manifest?.apiVersion ?? 'metallb.io/v1beta1'
+    const apiVersion = manifest?.apiVersion ?? (kind === RESERVATION ? RESERVATIONS : 'metallb.io/v1beta1')
     this.#files.write(path, { apiVersion, kind, metadata: { name, namespace, annotations }, status })
     // Our own write is not to be read as a change.
     if (kind === 'Service') this.#known.set(path, { id: '', written })
@@ -59,12 +81,12 @@ export class WrittenStatuses {
 
   /** The object is gone from the files, so what is written about it is removed. Throws a Fault. */
   forget(object: KubeObject): void {
-    if (object.kind === 'Service' || isMetallb(object.apiVersion)) this.#files.remove(statusPath(refOf(object)))
+    if (WITH_STATUS.includes(object.kind) || isMetallb(object.apiVersion)) this.#files.remove(statusPath(refOf(object)))
   }
 
   /** Removes what is written about objects that were deleted while no controller was running. Throws a Fault. */
   sweep(existing: readonly ObjectRef[]): void {
-    const wanted = new Set(existing.map(statusPath))
+    const wanted = new Set([...existing, ...this.reservations().map(refOf).filter(isNote)].map(statusPath))
     for (const path of WITH_STATUS.flatMap((kind) => this.#files.list(folderOf(kind))))
       if (!wanted.has(path)) this.#files.remove(path)
   }

@@ -4,6 +4,7 @@ import type { KubeObject } from '../lib/object.ts'
 import { formatCidr, parseCidr, rangeOf, widestIn } from '../lib/prefix.ts'
 import type { ModelCode } from './codes.ts'
 import { reportDuplicates } from './duplicates.ts'
+import { parseDuration } from './duration.ts'
 import { parseSelectors } from './parse-selector.ts'
 import type { AddressBlock, Allocation, Pool } from './pool.ts'
 import type { Reporter } from './report.ts'
@@ -47,9 +48,21 @@ export function parsePool(object: KubeObject, namespaces: ReadonlyMap<string, La
     avoidBuggyIps: spec.avoidBuggyIPs ?? false,
     allowExternalIps: spec.allowExternalIPs ?? false,
     announceClasses: spec.announceClasses ?? [],
+    ...parseKeepFor(spec.keepFor ?? '0', reporter),
     allocation: spec.serviceAllocation ? parseAllocation(spec.serviceAllocation, namespaces, reporter) : null,
   }
   return { pool, positions }
+}
+
+function parseKeepFor(text: string, reporter: Reporter): Pick<Pool, 'keepMs'> {
+  const ms = parseDuration(text) ?? -1
+  if (ms < 0)
+    reporter.error(
+      'invalidDuration',
+      'spec.keepFor',
+      `${quote(text)} is no time to keep; write 30m, 24h, or 168h for a week`,
+    )
+  return ms > 0 ? { keepMs: Math.ceil(ms / 1000) * 1000 } : {}
 }
 
 /** One entry of spec.addresses: a prefix, whose host bits are dropped, or a range, also with spaces around its ends. */

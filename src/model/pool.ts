@@ -31,6 +31,8 @@ export type Pool = Readonly<{
   allowExternalIps: boolean
   /** Classes that are not ours, whose Services are announced if they have an address of the pool. */
   announceClasses: readonly string[]
+  /** How long the addresses of a deleted Service are kept for it; absent: not at all. */
+  keepMs?: number
   /** Not null: the pool is pinned, and not assigned to other Services automatically. */
   allocation: Allocation | null
 }>

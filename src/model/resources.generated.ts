@@ -7,6 +7,42 @@ export type LabelSelector = Readonly<{
   matchExpressions?: readonly Readonly<{ key: string; operator: string; values?: readonly string[] }>[]
 }>
 
+/** Which address is reserved, and for whom. */
+export type AddressReservationSpec = Readonly<{
+  /** One address, or one of each family. Default: the next free ones of the pool. */
+  addresses?: readonly string[]
+  /** The namespaces whose Services may use the address. Default: none. */
+  namespaces?: readonly string[]
+  /** Name of an IPAddressPool. Default: the pool that has the addresses. */
+  pool?: string
+  /** The Service that gets the address without an annotation, as NAMESPACE/NAME. Default: none. */
+  service?: string
+  /** The Service that gives the address up for that one, as NAMESPACE/NAME. Default: none. */
+  takeFrom?: string
+}>
+
+/** Who has the address. Written by the controller. */
+export type AddressReservationStatus = Readonly<{
+  /** The addresses. */
+  addresses?: readonly string[]
+  /** The selector of a Service that shared the address with externalTrafficPolicy Local. */
+  backends?: string
+  /** How long the address is kept for a deleted Service. */
+  keepSeconds?: number
+  /** What is wrong, or until when the address is kept. */
+  message?: string
+  /** The ports of a Service that shared the address. */
+  ports?: readonly string[]
+  /** The Service that has or had the address, as NAMESPACE/NAME. */
+  service?: string
+  /** The key under which the Service shared the address. */
+  sharingKey?: string
+  /** When the Service got or lost the address. */
+  since?: string
+  /** InUse, Reserved, Refused, Kept, or Remembered (free for others). */
+  state?: string
+}>
+
 /** Intervals and options of the BFD sessions that use this profile. */
 export type BFDProfileSpec = Readonly<{
   /** Number of missing packets after which the peer counts as dead, from 2 to 255. Default: 3. */
@@ -358,6 +394,8 @@ export type IPAddressPoolSpec = Readonly<{
   autoAssign?: boolean
   /** Do not use IPv4 addresses that end in .0 or .255, because some old devices cannot reach them. Default: false. */
   avoidBuggyIPs?: boolean
+  /** How long the address of a deleted Service is kept for the same namespace and name, such as 24h. Not in MetalLB. Default: 0. */
+  keepFor?: string
   /** Reserves the pool for certain Services, which use it before pools without this section. A Service must match both its namespace and its labels, as far as conditions for them are set. Default: the pool is for all Services. */
   serviceAllocation?: Readonly<{
     /** Labels of further namespaces whose Services may use this pool. Default: none. */
@@ -385,6 +423,8 @@ export type IPAddressPoolStatus = Readonly<{
   free?: string
   /** How many addresses are in use, for people. */
   inUse?: string
+  /** How many of the free addresses are kept for deleted Services. */
+  kept?: string
 }>
 
 /** Which addresses are announced, by which nodes, and for which Services. */

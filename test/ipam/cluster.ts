@@ -3,12 +3,17 @@ import assert from 'node:assert/strict'
 import { Allocator, type Applicant } from '../../src/ipam/allocator.ts'
 import { ALLOCATED_FROM_POOL, type Verdict, withHolding } from '../../src/ipam/converge.ts'
 import type { Ledger } from '../../src/ipam/ledger.ts'
+import type { ReservationState } from '../../src/ipam/reservations.ts'
+import type { ServiceEvent } from '../../src/ipam/review.ts'
 import type { Pool } from '../../src/model/pool.ts'
+import type { Reservation } from '../../src/model/reservation.ts'
 import type { Service } from '../../src/model/service.ts'
 
 /** A controller without writes, delays and faults: each Service's status follows its verdict, and freed room wakes. */
 export class Cluster {
   readonly verdicts = new Map<string, Verdict>()
+  /** The events of all Services, in their order. */
+  readonly events: ServiceEvent[] = []
   readonly #applicants = new Map<string, Applicant>()
   readonly #allocator = new Allocator(this.#applicants)
 
@@ -45,6 +50,29 @@ export class Cluster {
     this.#settle()
   }
 
+  /** Creates or changes a reservation; a name deletes it. */
+  reserve(one: Reservation | string): void {
+    if (typeof one === 'string') this.#allocator.reservations.set(one, null)
+    else this.#allocator.reservations.set(one.name, one)
+    this.#settle()
+  }
+
+  stateOf(name: string): ReservationState | null {
+    return this.#allocator.reservations.stateOf(name)
+  }
+
+  /** Sets the time. */
+  advance(nowMs: number): void {
+    this.#allocator.notes.advance(nowMs)
+    this.#settle()
+  }
+
+  /** Another program has written into the status of this Service. */
+  foreign(service: Service): void {
+    this.#allocator.foreign(service)
+    this.#settle()
+  }
+
   /** All Services converge, also where the pools are the same. */
   configure(pools: readonly Pool[]): void {
     this.#allocator.configure({ pools, heldPools: [] }, '')
@@ -57,6 +85,7 @@ export class Cluster {
     for (const decision of this.#allocator.work()) {
       assert.ok(steps++ < 100 * (this.#applicants.size + 1), 'waking comes to an end')
       if (decision) this.verdicts.set(decision.service.key, decision.verdict)
+      this.events.push(...(decision?.news ?? []))
     }
   }
 }

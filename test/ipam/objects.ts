@@ -6,6 +6,7 @@ import { ALLOCATED_FROM_POOL } from '../../src/ipam/converge.ts'
 import { parseIp } from '../../src/lib/ip.ts'
 import { parseCidr, type Range, rangeOf } from '../../src/lib/prefix.ts'
 import type { AddressBlock, Allocation, Pool } from '../../src/model/pool.ts'
+import type { Reservation } from '../../src/model/reservation.ts'
 import type { Selector } from '../../src/model/selector.ts'
 import type { Service } from '../../src/model/service.ts'
 
@@ -69,6 +70,12 @@ export function service(key: string, fields: Partial<Service> = {}): Service {
     ingress: [],
     ...fields,
   }
+}
+
+/** A reservation of these addresses, which are separated by blanks. */
+export function reservation(name: string, addresses: string, fields: Partial<Reservation> = {}): Reservation {
+  const usual = { createdMs: 0, pool: '', namespaces: [], service: '', takeFrom: '', flaw: null }
+  return { name, addresses: addresses === '' ? [] : addresses.split(' '), ...usual, ...fields }
 }
 
 export const dual = { clusterFamilies: ['ipv4', 'ipv6'], ipFamilyPolicy: 'PreferDualStack' } as const

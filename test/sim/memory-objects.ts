@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { Fault } from '../../src/lib/fault.ts'
 import {
   type EventWrite,
+  isNote,
   type KubeObject,
   keyOf,
   keyOfObject,
@@ -90,6 +91,10 @@ export class MemoryObjects {
     }
     this.statusWrites.push(write)
     if (!before) return { type: 'gone' }
+    if (isNote(write.object) && Object.keys(write.status).length === 0) {
+      this.delete(kind, namespace, name)
+      return { type: 'written' }
+    }
     const annotations: Record<string, string> = { ...before.metadata.annotations }
     for (const [key, value] of Object.entries(write.annotations)) {
       if (value === null) delete annotations[key]
@@ -128,8 +133,12 @@ export class MemoryObjects {
 
 /** What a sink makes where it is missing. */
 function madeByWriting({ object: { kind, namespace, name } }: StatusWrite): KubeObject | undefined {
-  if (kind !== 'ConfigurationState') return undefined
-  return { apiVersion: 'metallb.io/v1beta1', kind, metadata: { name, namespace, labels: {}, annotations: {} } }
+  if (kind !== 'ConfigurationState' && !isNote({ kind, name })) return undefined
+  return {
+    apiVersion: kind === 'ConfigurationState' ? 'metallb.io/v1beta1' : 'ipam.metallb.io/v1alpha1',
+    kind,
+    metadata: { name, namespace, labels: {}, annotations: {} },
+  }
 }
 
 function overlay(object: KubeObject, before: KubeObject): KubeObject {

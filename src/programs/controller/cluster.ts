@@ -4,7 +4,7 @@
  * other replicas keep all objects in memory.
  */
 import type { KubeApi } from '../../kube/api.ts'
-import { CONFIGURATION_STATES, NAMESPACES, SECRETS, SERVICES } from '../../kube/resource.ts'
+import { ADDRESS_RESERVATIONS, CONFIGURATION_STATES, NAMESPACES, SECRETS, SERVICES } from '../../kube/resource.ts'
 import type { WatchedResource } from '../../kube/source.ts'
 import { systemClock as clock, within } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
@@ -135,5 +135,6 @@ function wantedIn(namespace: string): readonly WatchedResource[] {
     { resource: SECRETS, namespace, fieldSelector: 'type!=helm.sh/release.v1' },
     ...configurationIn(namespace),
     { resource: CONFIGURATION_STATES, namespace, optional: true },
+    { resource: ADDRESS_RESERVATIONS, namespace, optional: true },
   ]
 }

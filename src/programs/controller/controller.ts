@@ -36,6 +36,7 @@ import type { RivalsOptions } from './rivals.ts'
 import { Services } from './services.ts'
 import { SpeakerLists } from './speaker-lists.ts'
 import { Statuses } from './statuses.ts'
+import { StoredPromises } from './stored-promises.ts'
 import { Term } from './term.ts'
 
 export type ControllerOptions = Readonly<{
@@ -85,6 +86,7 @@ export type ControllerView = Readonly<{
   /** What the objects in the API say about pools, also while another controller leads. */
   statuses: Pick<Statuses, 'get'>
   services: Pick<Services, 'values' | 'get' | 'foreign'>
+  promises: Pick<StoredPromises, 'notes' | 'reservations' | 'bookIn'>
   allocations: Allocations
   /** The addresses that something else than a Service has. */
   taken(): TakenAddresses
@@ -97,6 +99,7 @@ export class Controller {
   readonly #configuration: Configuration
   readonly #services: Services
   readonly #statuses: Statuses
+  readonly #promises: StoredPromises
   readonly #allocations: Allocations
   readonly #networks: KnownNetworks
   readonly #loop = new Loop(() => this.#turn())
@@ -123,6 +126,7 @@ export class Controller {
     this.#configuration = new Configuration(namespace)
     this.#services = new Services(options)
     this.#statuses = new Statuses(namespace)
+    this.#promises = new StoredPromises(namespace)
     this.#allocations = new Allocations(options.clock)
     this.#networks = new KnownNetworks({ ...options, onChange: () => this.#loop.poke() })
     this.#problemLog = new ProblemLog(log, (problem) => source.locate(problem))
@@ -200,6 +204,7 @@ export class Controller {
       statuses: this.#statuses,
       configuration: this.#configuration,
       services: this.#services,
+      promises: this.#promises,
       allocations: this.#allocations,
       dark: () => this.#dark.all(),
       taken: () => this.#networks.taken(this.#configuration.model?.nodes),
@@ -265,6 +270,8 @@ export class Controller {
     this.#networks.take(event)
     this.#silences.take(event)
     this.#dark.take(event)
+    const promise = this.#promises.take(event)
+    if (promise) return this.#term?.takePromise(promise)
     if (this.#configuration.apply(event)) return
     const change = this.#services.take(event)
     if (!change) return
@@ -299,6 +306,7 @@ export class Controller {
       ...this.#options,
       services: this.#services,
       statuses: this.#statuses,
+      promises: this.#promises,
       allocations: this.#allocations,
       peerStatuses: () => this.#peerStatuses(),
       uidOf: (object) => this.#configuration.uidOf(object),
@@ -316,7 +324,7 @@ export class Controller {
 
   #report(): void {
     const ofConfiguration = [...this.#sourceProblems, ...this.#configuration.problems]
-    this.#problemLog.report([...ofConfiguration, ...this.#services.problems()])
+    this.#problemLog.report([...ofConfiguration, ...this.#services.problems(), ...this.#promises.problems()])
     this.#term?.report(ofConfiguration, [...this.#sourceProblems, ...this.#configuration.problemsOf(null)])
   }
 }

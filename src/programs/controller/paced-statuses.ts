@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import type { PoolCounters } from '../../ipam/ledger.ts'
+import type { Ledger, PoolCounters } from '../../ipam/ledger.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import { jsonInteger } from '../../lib/json-integer.ts'
 import type { Writer } from '../daemon/writer.ts'
@@ -99,6 +99,22 @@ export function* peerStatuses(
 
 /** No person needs an exact number of free addresses from here on. */
 const MANY = 1_000_000_000n
+
+/** The statuses of all pools. Only a pool that keeps addresses, or did so, has the column `Kept`. */
+export function poolStatuses(ledger: Ledger, statuses: Pick<Statuses, 'get'>): readonly PacedStatus[] {
+  return ledger
+    .counters()
+    .map(poolStatus)
+    .map((status) => {
+      const { kind, name, says } = status
+      if (!ledger.pool(name)?.keepMs && statuses.get(kind, name)?.['kept'] === undefined) return status
+      return {
+        kind,
+        name,
+        says: { ...says, kept: String(ledger.fill(name, 'ipv4').kept + ledger.fill(name, 'ipv6').kept) },
+      }
+    })
+}
 
 /** The status of an IPAddressPool: its counters, as numbers and as the columns of `kubectl get`. */
 export function poolStatus({ name, ...counters }: PoolCounters): PacedStatus {

@@ -32,6 +32,14 @@ const other = (asked: Asked = {}) => service('other', { loadBalancerIPs: '192.0.
 const wants = (asked: Asked, spec: object = {}) => service('web', { loadBalancerIPs: '192.0.2.1', ...asked }, spec)
 const shared = { 'allow-shared-ip': 'k' }
 
+function promise(name: string, sections: object): KubeObject {
+  const metadata = { name, namespace: 'metallb-system', labels: {}, annotations: {} }
+  return { apiVersion: 'ipam.metallb.io/v1alpha1', kind: 'AddressReservation', metadata, ...sections }
+}
+
+const kept = { addresses: ['192.0.2.1'], state: 'InUse', since: '2026-01-01T00:00:00Z', keepSeconds: 60 }
+const binder = service('web')
+
 /** Comes after the others, and has an error. */
 const overlapping = pool('late', ['192.0.2.0/30'])
 
@@ -67,6 +75,17 @@ const SCENES: Readonly<Record<RefusalCode, readonly KubeObject[]>> = {
     wants(shared, { ports: [{ port: 81 }], externalTrafficPolicy: 'Local', selector: { app: 'x' } }),
   ],
   portInUse: [four, other(shared), wants(shared)],
+  addressKept: [
+    pool('a', ['192.0.2.0/31'], { keepFor: '1h' }),
+    promise('service.far.web', { status: kept }),
+    wants({}),
+  ],
+  addressReserved: [four, promise('door', { spec: { addresses: ['192.0.2.1'] } }), wants({})],
+  unknownReservation: [
+    four,
+    { ...binder, metadata: { ...binder.metadata, annotations: { 'ipam.metallb.io/reservation': 'door' } } },
+  ],
+  invalidReservation: [four, promise('door', { spec: { pool: 'gone', service: 'default/web' } }), service('web')],
 }
 
 for (const code of REFUSAL_CODES) {

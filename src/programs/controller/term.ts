@@ -30,10 +30,12 @@ import { HalfApplied } from './half-applied.ts'
 import { HeldBackEvents } from './held-back-events.ts'
 import { type Condition, desiredOf, differs, type Holding, holdingOf, writeOf, written } from './holding.ts'
 import { Orphans } from './orphans.ts'
-import { type PacedStatus, PacedStatuses, type PacedStatusesOptions, poolStatus } from './paced-statuses.ts'
+import { type PacedStatus, PacedStatuses, type PacedStatusesOptions, poolStatuses } from './paced-statuses.ts'
+import { PromiseWriter } from './promise-writer.ts'
 import { Rivals } from './rivals.ts'
 import type { ForeignEntry, ServiceChange, ServiceEntry, Services } from './services.ts'
 import type { Statuses } from './statuses.ts'
+import type { PromiseChange, StoredPromises } from './stored-promises.ts'
 
 export type TermOptions = Pick<
   ControllerOptions,
@@ -42,6 +44,7 @@ export type TermOptions = Pick<
   Readonly<{
     services: Services
     statuses: Statuses
+    promises: StoredPromises
     /** Counts every verdict. */
     allocations: Allocations
     /** What the statuses of BGPPeers should say; none while that is not known. */
@@ -65,6 +68,7 @@ export class Term {
   readonly #options: TermOptions
   readonly #allocator: Allocator<ServiceEntry>
   readonly #writer: Writer
+  readonly #promises: PromiseWriter
   readonly #pacedStatuses: PacedStatuses
   readonly #heldBack: HeldBackEvents
   readonly #orphans: Orphans | null
@@ -81,6 +85,7 @@ export class Term {
       this.#rivals?.has(service.key) || this.#orphans?.has(service) || this.#halfApplied?.has(service) || false
     this.#allocator = new Allocator(services, isHeldBack)
     for (const { service } of services.foreign.values()) this.#allocator.foreign(service)
+    this.#promises = new PromiseWriter(this.#allocator, options)
     const { ledger } = this.#allocator
     const release = (keys: Iterable<string>) => {
       for (const key of keys) this.touch(key)
@@ -89,7 +94,7 @@ export class Term {
     this.#halfApplied = installation ? new HalfApplied({ ledger, clock, release: (key) => this.touch(key) }) : null
     this.#writer = new Writer(sink, log, clock)
     const common = { statuses, writer: this.#writer, clock, namespace }
-    const wanted = () => [...this.counters().map(poolStatus), ...options.peerStatuses()]
+    const wanted = () => [...poolStatuses(ledger, statuses), ...options.peerStatuses()]
     this.#pacedStatuses = new PacedStatuses({ ...common, wanted })
     const event = this.#writer.event.bind(this.#writer)
     this.#heldBack = new HeldBackEvents({ clock, event, uidOf: options.uidOf })
@@ -119,7 +124,13 @@ export class Term {
     else if (type === 'foreign') this.#allocator.gone(key)
   }
 
+  /** Takes a change of an AddressReservation. */
+  takePromise(change: PromiseChange): void {
+    this.#promises.take(change)
+  }
+
   #forget(key: string, object: KubeObject): void {
+    this.#promises.advance()
     this.#rivals?.forget(key)
     this.#halfApplied?.forget(key)
     this.#allocator.gone(key)
@@ -177,7 +188,9 @@ export class Term {
 
   /** Decides on all changes; may be interrupted at each yield. */
   *work(): Generator<void> {
+    this.#promises.advance()
     yield* this.#carryOutAll(this.#allocator.work())
+    if (!this.#ended) yield* this.#promises.write()
     for (const notice of this.#allocator.notices()) {
       if (this.#ended) break
       if (notice) this.#warn(notice)
@@ -188,14 +201,14 @@ export class Term {
   }
 
   /** Resolves when all decisions so far are written. */
-  flushed(): Promise<void> {
-    return this.#writer.flushed()
+  async flushed(): Promise<void> {
+    await Promise.all([this.#writer.flushed(), this.#promises.flushed()])
   }
 
   /** Writes what is pending, and ends the term. */
   async close(): Promise<void> {
     this.#pacedStatuses.close()
-    await this.#writer.flushed()
+    await this.flushed()
     this.drop()
   }
 
@@ -208,6 +221,7 @@ export class Term {
     this.#rivals?.close()
     this.#options.allocations.onTermEnd()
     this.#pacedStatuses.drop()
+    this.#promises.close()
     this.#writer.close()
   }
 

@@ -178,6 +178,21 @@ metadata:
     app.kubernetes.io/name: metallb
     app.kubernetes.io/version: v0.1.0
     helm.sh/chart: metallb-0.1.0
+  name: addressreservations.ipam.metallb.io
+---
+# Source: metallb/templates/crds.yaml
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    helm.sh/resource-policy: keep
+  labels:
+    app: metallb
+    app.kubernetes.io/instance: metallb
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: metallb
+    app.kubernetes.io/version: v0.1.0
+    helm.sh/chart: metallb-0.1.0
   name: bfdprofiles.metallb.io
 ---
 # Source: metallb/templates/crds.yaml
@@ -367,6 +382,11 @@ spec:
         operations: [CREATE, UPDATE]
         resources: [secrets, communities]
         scope: '*'
+      - apiGroups: [ipam.metallb.io]
+        apiVersions: ['*']
+        operations: [CREATE, UPDATE, DELETE]
+        resources: [addressreservations]
+        scope: '*'
   matchConditions:
     - name: controllers
       expression: request.userInfo.username in ['system:serviceaccount:metallb-system:metallb-controller', 'system:serviceaccount:metallb-system:metallb-fleet']
@@ -396,14 +416,14 @@ spec:
         + variables.webhooks.map(pair, pair.map(w, w.?clientConfig.?service.orValue({})) + [dyn(['path'])])
   validations:
     - expression: >-
-        oldObject == null || size(variables.webhooks) == size(variables.both[1].?webhooks.orValue([])) &&
+        oldObject == null || object == null || size(variables.webhooks) == size(variables.both[1].?webhooks.orValue([])) &&
         variables.parts.all(part, part[0].all(key, key in part[2] || key in part[1] && part[0][key] == part[1][key])
         && part[1].all(key, key in part[2] || key in part[0]))
       message: metallb-ts never does this, so somebody else may have the token of this account (SECURITY.md)
       reason: Forbidden
     # Nodes and Pods would send to this Service what is for themselves, or for a machine beside them.
     - expression: >-
-        oldObject == null || variables.both[0].?status == variables.both[1].?status ||
+        oldObject == null || request.kind.kind == 'AddressReservation' || variables.both[0].?status == variables.both[1].?status ||
         request.userInfo.username == 'system:serviceaccount:metallb-system:metallb-controller' &&
         variables.both[0].?status.?loadBalancer.?ingress.orValue([]).all(one, !has(one.hostname) &&
         !one.ip.matches('(?i)^(0|:|127[.]|169[.]0*254[.]|2(2[4-9]|3[0-9]|55)[.]|fe[89ab].:|ff..:)'))
@@ -412,9 +432,15 @@ spec:
     # Kubernetes would fill in a token of any account. By its labels, Helm would take a Secret for one of its releases, whose
     # values the next upgrade keeps, and the fleet controller for the credentials of one more cluster.
     - expression: >-
-        oldObject != null || (object.kind == 'Community' ? request.dryRun : object.type == 'Opaque' &&
+        oldObject != null || object.kind == 'AddressReservation' || (object.kind == 'Community' ? request.dryRun : object.type == 'Opaque' &&
         object.metadata.name in ['metallb-memberlist', 'metallb-webhook-cert', 'metallb-bgp-passwords'] &&
         !object.metadata.?labels.orValue({}).exists(key, key in ['owner', 'fleet.metallb.io/cluster']))
+      message: metallb-ts never does this, so somebody else may have the token of this account (SECURITY.md)
+      reason: Forbidden
+    # Only administrators create and delete reservations. The notes of the controller have no spec.
+    - expression: >-
+        request.kind.kind != 'AddressReservation' || request.operation == 'UPDATE' ||
+        request.name.startsWith('service.') && (object == null || !has(variables.both[0].spec))
       message: metallb-ts never does this, so somebody else may have the token of this account (SECURITY.md)
       reason: Forbidden
 ---
@@ -715,6 +741,10 @@ rules:
   - apiGroups: [metallb.io]
     resources: [ipaddresspools/status, bgppeers/status]
     verbs: [patch]
+  # Reservations, and the notes of who had an address.
+  - apiGroups: [ipam.metallb.io]
+    resources: [addressreservations]
+    verbs: [list, watch, create, patch, delete]
   # For metallb doctor: a wrong object that the webhooks should refuse. It is a dry run, so nothing is stored.
   - apiGroups: [metallb.io]
     resources: [communities]

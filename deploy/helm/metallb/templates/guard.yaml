@@ -36,6 +36,11 @@ spec:
         operations: [CREATE, UPDATE]
         resources: [secrets, communities]
         scope: '*'
+      - apiGroups: [ipam.metallb.io]
+        apiVersions: ['*']
+        operations: [CREATE, UPDATE, DELETE]
+        resources: [addressreservations]
+        scope: '*'
   matchConditions:
     - name: controllers
       expression: request.userInfo.username in [{{ $controller }}, {{ $fleet }}]
@@ -65,14 +70,14 @@ spec:
         + variables.webhooks.map(pair, pair.map(w, w.?clientConfig.?service.orValue({})) + [dyn(['path'])])
   validations:
     - expression: >-
-        oldObject == null || size(variables.webhooks) == size(variables.both[1].?webhooks.orValue([])) &&
+        oldObject == null || object == null || size(variables.webhooks) == size(variables.both[1].?webhooks.orValue([])) &&
         variables.parts.all(part, part[0].all(key, key in part[2] || key in part[1] && part[0][key] == part[1][key])
         && part[1].all(key, key in part[2] || key in part[0]))
       message: {{ $stolen }}
       reason: Forbidden
     # Nodes and Pods would send to this Service what is for themselves, or for a machine beside them.
     - expression: >-
-        oldObject == null || variables.both[0].?status == variables.both[1].?status ||
+        oldObject == null || request.kind.kind == 'AddressReservation' || variables.both[0].?status == variables.both[1].?status ||
         request.userInfo.username == {{ $controller }} &&
         variables.both[0].?status.?loadBalancer.?ingress.orValue([]).all(one, !has(one.hostname) &&
         !one.ip.matches('(?i)^(0|:|127[.]|169[.]0*254[.]|2(2[4-9]|3[0-9]|55)[.]|fe[89ab].:|ff..:)'))
@@ -81,10 +86,16 @@ spec:
     # Kubernetes would fill in a token of any account. By its labels, Helm would take a Secret for one of its releases, whose
     # values the next upgrade keeps, and the fleet controller for the credentials of one more cluster.
     - expression: >-
-        oldObject != null || (object.kind == 'Community' ? request.dryRun : object.type == 'Opaque' &&
+        oldObject != null || object.kind == 'AddressReservation' || (object.kind == 'Community' ? request.dryRun : object.type == 'Opaque' &&
         object.metadata.name in ['{{ include "metallb.ringSecret" . }}', 'metallb-webhook-cert', 'metallb-bgp-passwords'
         {{- if include "metallb.servers" . }}, '{{ include "metallb.controlSecret" . }}'{{ end }}] &&
         !object.metadata.?labels.orValue({}).exists(key, key in ['owner', 'fleet.metallb.io/cluster']))
+      message: {{ $stolen }}
+      reason: Forbidden
+    # Only administrators create and delete reservations. The notes of the controller have no spec.
+    - expression: >-
+        request.kind.kind != 'AddressReservation' || request.operation == 'UPDATE' ||
+        request.name.startsWith('service.') && (object == null || !has(variables.both[0].spec))
       message: {{ $stolen }}
       reason: Forbidden
 ---

@@ -172,6 +172,10 @@ rules:
   - apiGroups: [metallb.io]
     resources: [ipaddresspools/status, bgppeers/status]
     verbs: [patch]
+  # Reservations, and the notes of who had an address.
+  - apiGroups: [ipam.metallb.io]
+    resources: [addressreservations]
+    verbs: [list, watch, create, patch, delete]
   # For metallb doctor: a wrong object that the webhooks should refuse. It is a dry run, so nothing is stored.
   - apiGroups: [metallb.io]
     resources: [communities]

@@ -11,12 +11,14 @@ import type { Refusal } from '../../../ipam/refusal.ts'
 import type { ServiceEvent } from '../../../ipam/review.ts'
 import { takenAddresses } from '../../../ipam/taken.ts'
 import { formatIp, parseIp } from '../../../lib/ip.ts'
-import type { KubeObject } from '../../../lib/object.ts'
+import { type KubeObject, RESERVATION } from '../../../lib/object.ts'
+import type { Problem } from '../../../lib/problem.ts'
 import type { Model } from '../../../model/model.ts'
 import type { KnownNetwork } from '../../../model/network.ts'
 import { handles, listedPart, type Service } from '../../../model/service.ts'
 import { holdingOf } from '../../controller/holding.ts'
 import { standInFor } from '../../controller/services.ts'
+import { StoredPromises } from '../../controller/stored-promises.ts'
 import type { Cluster } from './cluster.ts'
 
 /** Result of a step for one Service. `service` has its addresses, as in its status afterwards. */
@@ -49,9 +51,17 @@ export class Assigner {
   readonly #allocator = new Allocator(this.#drafts)
   /** The Services after the previous step. */
   #before: ReadonlyMap<string, Present> = new Map()
+  readonly #namespace: string
+  readonly #promises: StoredPromises
+  /** The AddressReservations after the previous step. */
+  #reservations: ReadonlySet<KubeObject> = new Set()
+  /** The steps follow the newest note at once, so no kept address gets too old. */
+  #nowMs = 0
 
   /** `classes` is the value of --lb-class; `networks` are those of --networks. */
-  constructor(classes: readonly string[], networks: readonly KnownNetwork[] = []) {
+  constructor(classes: readonly string[], networks: readonly KnownNetwork[] = [], namespace = '') {
+    this.#namespace = namespace
+    this.#promises = new StoredPromises(namespace)
     this.#networks = networks
     this.#classes = classes
   }
@@ -61,10 +71,23 @@ export class Assigner {
     return this.#allocator.ledger.counters()
   }
 
+  /** What is wrong with AddressReservations. */
+  problems(): readonly Problem[] {
+    const refused = [...this.#promises.reservations].flatMap(([name, { reservation }]): Problem[] => {
+      const { message = '' } = this.#allocator.reservations.stateOf(name) ?? {}
+      const object = { kind: RESERVATION, namespace: this.#namespace, name }
+      if (message === '' || reservation.flaw) return []
+      return [{ severity: 'warning', object, field: 'spec', code: 'invalidReservation', message, transient: true }]
+    })
+    return [...this.#promises.problems(), ...refused]
+  }
+
   /** Carries out one step. Without a `model` (the configuration), because of `obstacle`, nothing changes. */
   step(cluster: Cluster, { model, obstacle }: Readonly<{ model: Model | null; obstacle: string }>): Assignment {
     const there = this.#carryOver(cluster)
+    this.#allocator.notes.advance(++this.#nowMs)
     this.#enter(there.values(), cluster)
+    this.#promise(cluster)
     this.#allocator.avoid(takenAddresses(model?.nodes.values() ?? [], this.#networks))
     if (model) this.#allocator.configure(model, obstacle)
     for (const decision of model ? this.#allocator.work() : this.#allocator.postpone(obstacle)) {
@@ -86,6 +109,26 @@ export class Assigner {
         return [key, { ...one, events: [...one.events, ...(notices.get(key) ?? []).map(({ event }) => event)] }]
       }),
     )
+  }
+
+  #promise({ objects }: Cluster): void {
+    const now = new Set(Array.from(objects.values(), ({ object }) => object).filter(({ kind }) => kind === RESERVATION))
+    const events = [
+      ...Array.from(this.#reservations.difference(now), (object) => ({ type: 'deleted', object }) as const),
+      ...Array.from(now.difference(this.#reservations), (object) => ({ type: 'applied', object }) as const),
+    ]
+    this.#reservations = now
+    const { notes, reservations } = this.#allocator
+    const changes = events.flatMap((event) => this.#promises.take(event) ?? [])
+    const loaded = changes.flatMap((change) => {
+      if ('service' in change) notes.forget(change.service)
+      else
+        reservations.set(change.reservation, this.#promises.reservations.get(change.reservation)?.reservation ?? null)
+      return 'service' in change ? (this.#promises.notes.get(change.service) ?? []) : []
+    })
+    for (const { sinceMs } of loaded) this.#nowMs = Math.max(this.#nowMs, sinceMs)
+    notes.advance(this.#nowMs)
+    notes.load(loaded, (key) => this.#drafts.get(key)?.service)
   }
 
   /** Addresses are kept from the previous step, unless a new manifest has its own status. */

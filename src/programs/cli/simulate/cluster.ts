@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The objects that exist after a step, and the problems of their documents. The values are immutable. */
-import { type KubeObject, keyOfRef } from '../../../lib/object.ts'
+import { type KubeObject, keyOfRef, RESERVATION } from '../../../lib/object.ts'
 import type { ObjectRef, Problem } from '../../../lib/problem.ts'
 import type { ManifestObjects } from '../../../manifests/objects.ts'
 import { METALLB_KINDS } from '../../../manifests/schema.ts'
@@ -73,10 +73,10 @@ export function without(before: Cluster, keys: readonly string[]): Cluster {
   }
 }
 
-/** Errors that make documents of the configuration unusable. A GlobalService only decides on its own Service. */
+/** Errors that make documents of the configuration unusable. GlobalServices and reservations only decide on their Services. */
 export function flawsOf({ documentProblems }: Cluster): readonly Problem[] {
   return [...documentProblems.values()].flat().filter(({ severity, code, object }) => {
-    if (severity !== 'error' || object.kind === 'GlobalService') return false
+    if (severity !== 'error' || object.kind === 'GlobalService' || object.kind === RESERVATION) return false
     return METALLB_KINDS.has(object.kind) || code === 'unknownKind'
   })
 }

@@ -59,7 +59,7 @@ export type Result = Readonly<{
 /** Pure. Throws UsageFault if the arguments name an object or node that no step contains. */
 export function simulate(steps: readonly SimulationStep[], settings: Settings): Result {
   const networks = [...settings.networks.values()].flat().map((network) => ({ prefix: formatCidr(network) }))
-  const assigner = new Assigner(settings.classes, networks)
+  const assigner = new Assigner(settings.classes, networks, settings.namespace)
   const scenes: Scene[] = []
   const nodes = new Set<string>()
   let cluster = EMPTY
@@ -89,7 +89,7 @@ export function simulate(steps: readonly SimulationStep[], settings: Settings): 
     if (isDecided && EXCLUDE_LABEL_CODES.has(problem.code)) return false
     return problem.severity === 'error' || !seemsMissing(problem, passedOver)
   })
-  const problems = problemsOf(cluster, [...ofModel, ...globalServices.problems])
+  const problems = problemsOf(cluster, [...ofModel, ...globalServices.problems, ...assigner.problems()])
   return {
     problems,
     configured,

@@ -8,7 +8,9 @@ import { type Edit, edited } from '../../../advice/edit.ts'
 import { addressesOf } from '../../../ipam/address-lists.ts'
 import { converge } from '../../../ipam/converge.ts'
 import { Ledger } from '../../../ipam/ledger.ts'
+import { displacedBy } from '../../../ipam/promised.ts'
 import type { Refusal } from '../../../ipam/refusal.ts'
+import { requestOf } from '../../../ipam/request.ts'
 import { termsOf } from '../../../ipam/sharing.ts'
 import { Slices } from '../../../kube/slices.ts'
 import { parseIp } from '../../../lib/ip.ts'
@@ -26,7 +28,7 @@ import type { RunningSpeakers } from '../speaker-survey.ts'
 
 /** The Service in question, and what is known about it besides the controller's memory. */
 export type Stage = Readonly<{
-  view: Pick<ControllerView, 'configuration' | 'services' | 'taken'>
+  view: Pick<ControllerView, 'configuration' | 'services' | 'taken' | 'promises'>
   /** `namespace/name` */
   key: string
   endpoints: readonly Endpoint[]
@@ -63,6 +65,7 @@ export class Rehearsal {
     const { services } = this.#stage.view
     const ledger = new Ledger(pools)
     ledger.setTaken(this.#stage.view.taken())
+    this.#stage.view.promises.bookIn(ledger)
     const error = obstacleTo('pools', this.#stage.view.configuration.problems)
     ledger.heldBack = heldPools.length === 0 ? null : { later: new Ledger(heldPools), error }
     for (const { service } of services.values()) {
@@ -85,6 +88,9 @@ export class Rehearsal {
     const ledger = await this.ledgerOf(model)
     const { lease, refusal } = converge(ledger, service)
     ledger.release(key)
+    // A move takes the lease of another Service away.
+    const moved = view.services.get(displacedBy(requestOf(service, ledger)))
+    if (moved) book(ledger, moved.service)
     const after = { ...service, ingress: (lease?.ips ?? []).map((ip) => ({ ip })) }
     const announcer = announcerOf(after, endpoints, worldOf(model, speakers))
     return { service: after, refusal, announcer, model, ledger }

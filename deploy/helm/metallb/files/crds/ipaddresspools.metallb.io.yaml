@@ -28,6 +28,9 @@ spec:
         - jsonPath: .status.free
           name: Free
           type: string
+        - jsonPath: .status.kept
+          name: Kept
+          type: string
       name: v1beta1
       schema:
         openAPIV3Schema:
@@ -72,6 +75,10 @@ spec:
                     false.'
                   type: boolean
                   default: false
+                keepFor:
+                  description: 'How long the address of a deleted Service is kept for the same namespace and name, such as 24h. Not in
+                    MetalLB. Default: 0.'
+                  type: string
                 serviceAllocation:
                   description: 'Reserves the pool for certain Services, which use it before pools without this section. A Service must
                     match both its namespace and its labels, as far as conditions for them are set. Default: the pool is
@@ -189,6 +196,9 @@ spec:
                   type: string
                 inUse:
                   description: How many addresses are in use, for people.
+                  type: string
+                kept:
+                  description: How many of the free addresses are kept for deleted Services.
                   type: string
               required:
                 - assignedIPv4

@@ -1,0 +1,106 @@
+# SPDX-License-Identifier: Apache-2.0
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: addressreservations.ipam.metallb.io
+spec:
+  group: ipam.metallb.io
+  names:
+    kind: AddressReservation
+    listKind: AddressReservationList
+    plural: addressreservations
+    singular: addressreservation
+  scope: Namespaced
+  versions:
+    - additionalPrinterColumns:
+        - jsonPath: .status.addresses
+          name: Addresses
+          type: string
+        - jsonPath: .status.state
+          name: State
+          type: string
+        - jsonPath: .status.service
+          name: Service
+          type: string
+        - jsonPath: .status.since
+          name: Since
+          type: date
+        - jsonPath: .status.message
+          name: Message
+          type: string
+      name: v1alpha1
+      schema:
+        openAPIV3Schema:
+          description: An AddressReservation holds an address for certain Services. A Service binds it with the annotation
+            ipam.metallb.io/reservation. Those named service.NAMESPACE.NAME are the controller's notes of who had an address.
+          type: object
+          properties:
+            apiVersion:
+              description: Group and version of this object, ipam.metallb.io/v1alpha1.
+              type: string
+            kind:
+              description: Kind of this object.
+              type: string
+            metadata:
+              type: object
+            spec:
+              description: Which address is reserved, and for whom.
+              type: object
+              properties:
+                addresses:
+                  description: 'One address, or one of each family. Default: the next free ones of the pool.'
+                  type: array
+                  items:
+                    type: string
+                namespaces:
+                  description: 'The namespaces whose Services may use the address. Default: none.'
+                  type: array
+                  items:
+                    type: string
+                pool:
+                  description: 'Name of an IPAddressPool. Default: the pool that has the addresses.'
+                  type: string
+                service:
+                  description: 'The Service that gets the address without an annotation, as NAMESPACE/NAME. Default: none.'
+                  type: string
+                takeFrom:
+                  description: 'The Service that gives the address up for that one, as NAMESPACE/NAME. Default: none.'
+                  type: string
+            status:
+              description: Who has the address. Written by the controller.
+              type: object
+              properties:
+                addresses:
+                  description: The addresses.
+                  type: array
+                  items:
+                    type: string
+                backends:
+                  description: The selector of a Service that shared the address with externalTrafficPolicy Local.
+                  type: string
+                keepSeconds:
+                  description: How long the address is kept for a deleted Service.
+                  type: integer
+                  format: int64
+                message:
+                  description: What is wrong, or until when the address is kept.
+                  type: string
+                ports:
+                  description: The ports of a Service that shared the address.
+                  type: array
+                  items:
+                    type: string
+                service:
+                  description: The Service that has or had the address, as NAMESPACE/NAME.
+                  type: string
+                sharingKey:
+                  description: The key under which the Service shared the address.
+                  type: string
+                since:
+                  description: When the Service got or lost the address.
+                  type: string
+                state:
+                  description: InUse, Reserved, Refused, Kept, or Remembered (free for others).
+                  type: string
+      served: true
+      storage: true

@@ -1,0 +1,156 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * What reservations and kept addresses mean for one Service. Nothing is booked here.
+ *
+ *  the address is    a Service that has it           a Service that asks for it                   any other Service
+ *  reserved          keeps it, unless it is moved    gets it if the reservation is for it         never gets it
+ *  kept              keeps it                        gets it in the same namespace, or by sharing gets it if the pool is full
+ */
+import { formatIp, type Ip, parseIp } from '../lib/ip.ts'
+import { type AddressNote, BINDS, type Reservation, untilOf } from '../model/reservation.ts'
+import type { Service } from '../model/service.ts'
+import { quote } from '../model/wording.ts'
+import { addressesOf } from './address-lists.ts'
+import { familiesOf, stackOf } from './family.ts'
+import type { Ledger } from './ledger.ts'
+import { isBuggy } from './ranges.ts'
+import { FAMILY_NAME, type Refusal } from './refusal.ts'
+import type { Request, Wanted } from './request.ts'
+import type { Terms } from './sharing.ts'
+
+/** The reservation that names the Service, or else the one that the Service binds. */
+export function reservationFor({ promises }: Ledger, { key, annotations }: Service): Reservation | undefined {
+  return promises.reservationsOf(key)[0] ?? promises.reservation(annotations[BINDS] ?? '')
+}
+
+/** The request of a Service that binds a reservation or is named by one; any other request is returned as it is. */
+export function bound(ledger: Ledger, request: Request): Request {
+  const { service, stack } = request
+  const name = service.annotations[BINDS] ?? ''
+  const reservation = reservationFor(ledger, service)
+  if (!reservation) {
+    if (name === '') return request
+    const message = `there is no AddressReservation ${quote(name)}; correct the annotation ${BINDS}, or ask an administrator to create it`
+    return { ...request, wanted: { ok: false, refusal: { code: 'unknownReservation', message } } }
+  }
+  const wanted = wantedOf(ledger, request, reservation)
+  const isPart = wanted.ok && stack === 'dual' && service.ipFamilyPolicy === 'PreferDualStack'
+  return { ...request, reservation, wanted, stack: isPart ? stackOf(wanted.ips.map(({ family }) => family)) : stack }
+}
+
+function wantedOf(ledger: Ledger, request: Request, reservation: Reservation): Wanted {
+  const { service, stack, wanted: own } = request
+  const { name, addresses, takeFrom } = reservation
+  const no = (code: Refusal['code'], message: string): Wanted => ({ ok: false, refusal: { code, message } })
+  const isHolder = addressesOf(service).some((address) => addresses.includes(address))
+  const foreign = isHolder && service.key === takeFrom ? null : whyNotFor(ledger, request, reservation)
+  if (foreign !== null) return no('addressReserved', `AddressReservation ${name} ${foreign}`)
+  const flaw = flawIn(ledger, reservation)
+  if (flaw !== null) return no('invalidReservation', `AddressReservation ${name} cannot be used: ${flaw}`)
+  if (!own.ok) return own
+  const families = stack === null ? [] : familiesOf(stack)
+  const ips = ipsOf(reservation).filter(({ family }) => families.includes(family))
+  const moved = ledger.leaseOf(takeFrom)?.ips ?? []
+  const [left] = ipsOf(reservation).filter((ip) => {
+    return !families.includes(ip.family) && (ips.length === 0 || moved.includes(formatIp(ip)))
+  })
+  if (left) {
+    const family = FAMILY_NAME[left.family]
+    return no(
+      'familyMismatch',
+      `${formatIp(left)} of AddressReservation ${name} is ${family}; add ${family} to spec.ipFamilies of the Service`,
+    )
+  }
+  if (ips.length < families.length && service.ipFamilyPolicy !== 'PreferDualStack')
+    return no(
+      'familyMismatch',
+      `AddressReservation ${name} has only ${addresses.join()}; make the ipFamilyPolicy PreferDualStack`,
+    )
+  const other = own.ips.map(formatIp).find((address) => !addresses.includes(address))
+  if (other === undefined) return { ok: true, ips }
+  return no(
+    'conflictingRequest',
+    `the Service asks for ${other}, but AddressReservation ${name} has ${addresses.join(' and ')}; remove that request`,
+  )
+}
+
+/** The addresses of a reservation or a note. */
+export function ipsOf({ addresses }: Pick<Reservation, 'addresses'>): readonly Ip[] {
+  return addresses.flatMap((address) => parseIp(address) ?? [])
+}
+
+/** Why no Service can get the addresses of this reservation, and what to do; null: one can. */
+export function flawIn(ledger: Ledger, reservation: Reservation): string | null {
+  const { name, flaw, pool, addresses, service } = reservation
+  if (flaw) return `${flaw.field}: ${flaw.message}`
+  if (pool !== '' && !ledger.pool(pool)) return `there is no pool ${quote(pool)}; create the pool, or change spec.pool`
+  if (addresses.length === 0) return `pool ${pool} has no free address; add addresses to the pool`
+  for (const what of [...addresses, service]) {
+    const [first] = ledger.promises.reservationsOf(what)
+    if (first && first.name !== name)
+      return `${what} is in AddressReservation ${first.name}, too; delete one of the two`
+  }
+  for (const ip of ipsOf(reservation)) {
+    const found = ledger.poolAt(ip)
+    if (!found || (found.avoidBuggyIps && isBuggy(ip)))
+      return `no pool hands out ${formatIp(ip)}; add the address to a pool, or change spec.addresses`
+    if (pool !== '' && !ledger.means(pool, found.name))
+      return `${formatIp(ip)} belongs to pool ${found.name}; change spec.pool`
+  }
+  return null
+}
+
+/** Why the reservation is not for this Service, as the end of a sentence about the reservation; null: it is. */
+export function whyNotFor(ledger: Ledger, { service, terms }: Request, reservation: Reservation): string | null {
+  const { service: owner, takeFrom, namespaces } = reservation
+  if (service.key === owner) return null
+  if (!namespaces.includes(service.namespace))
+    return `is not for namespace ${service.namespace}; an administrator can add the namespace to its spec.namespaces`
+  const isSharing = terms.key !== '' && service.key !== takeFrom && isWithOwner(ledger, reservation)
+  return owner === '' || isSharing ? null : `belongs to ${owner}; ${moveFrom(owner, service)}`
+}
+
+/** Whether spec.service has the addresses. */
+export function isWithOwner(ledger: Ledger, { service, addresses }: Reservation): boolean {
+  return ledger.leaseOf(service)?.ips.some((address) => addresses.includes(address)) ?? false
+}
+
+/** The end of a refusal that a move would resolve. */
+export function moveFrom(from: string, { key }: Pick<Service, 'key'>): string {
+  return `an administrator moves it with: kubectl metallb move ${from} ${key}`
+}
+
+/** The Service that gives up its addresses for this request; '': none. */
+export function displacedBy({ service, reservation }: Request): string {
+  return reservation?.service === service.key ? reservation.takeFrom : ''
+}
+
+/** Why a promise to others keeps the Service from this address (canonical text); null: none does. */
+export function whyPromised(ledger: Ledger, request: Request, address: string): Refusal | null {
+  const { service, terms } = request
+  const [reservation] = ledger.promises.reservationsOf(address)
+  const kept = ledger.promises.keptAt(address)
+  if (!reservation && kept.length === 0) return null
+  const isMoved = reservation?.takeFrom === service.key && isWithOwner(ledger, reservation)
+  if (addressesOf(service).includes(address) && !isMoved) return null
+  const foreign = reservation ? whyNotFor(ledger, request, reservation) : null
+  if (foreign !== null)
+    return {
+      code: 'addressReserved',
+      message: `${address} is in AddressReservation ${reservation?.name}, which ${foreign}`,
+    }
+  const note = kept.find((one) => {
+    const isYielding = one.service.startsWith(`${service.namespace}/`) || one.service === displacedBy(request)
+    return !isYielding && !sharesWith(one, terms)
+  })
+  if (!note) return null
+  const message = `${address} is kept for ${note.service} until ${untilOf(note)}; ${moveFrom(note.service, service)}`
+  return { code: 'addressKept', message }
+}
+
+/** Whether the Service of the note could come back beside a Service with these terms. */
+export function sharesWith(note: AddressNote, terms: Pick<Terms, 'sharingKey' | 'backendKey' | 'ports'>): boolean {
+  if (note.sharingKey === '' || note.sharingKey !== terms.sharingKey || note.backendKey !== terms.backendKey)
+    return false
+  return !note.ports.some((port) => terms.ports.includes(port))
+}

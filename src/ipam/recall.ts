@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Gives a Service without addresses those that it had last, as far as it may have them now. Nothing is booked here. */
+import { formatIp, type Ip } from '../lib/ip.ts'
+import { allocateExactly, type Found, no } from './admit.ts'
+import { familiesOf } from './family.ts'
+import type { Bid, Ledger } from './ledger.ts'
+import { ipsOf } from './promised.ts'
+import { isOpen, type Request } from './request.ts'
+import { type ServiceEvent, warning } from './review.ts'
+import { isServedBy, sentenceAbout } from './taken.ts'
+
+/** Those of its last addresses that the Service can have; null: none. */
+export function recalled(ledger: Ledger, request: Request): Bid | null {
+  const bids = lastOf(ledger, request).flatMap((ip) => {
+    const found = again(ledger, request, ip)
+    return found.ok ? found.bid : []
+  })
+  const [first] = bids
+  return first ? { ...first, ips: bids.flatMap(({ pool, ips }) => (pool === first.pool ? ips : [])) } : null
+}
+
+/** The same, with a new address for a family that the Service lacks then; null: that is not enough for the Service. */
+export function recall(ledger: Ledger, request: Request): Bid | null {
+  const { service, stack, terms } = request
+  const bid = recalled(ledger, request)
+  if (!bid || stack === null) return null
+  const families = familiesOf(stack)
+  const ips = families.flatMap((family) => {
+    return bid.ips.find((ip) => ip.family === family) ?? ledger.firstUsable(bid.pool, family, terms) ?? []
+  })
+  return ips.length === families.length || service.ipFamilyPolicy === 'PreferDualStack' ? { ...bid, ips } : null
+}
+
+/** The warning for a Service that gets `ips`, if another address was kept for it. */
+export function notTakenBack(ledger: Ledger, request: Request, ips: readonly Ip[]): readonly ServiceEvent[] {
+  if (ledger.promises.noteOf(request.service.key)?.state !== 'Kept') return []
+  const lost = lastOf(ledger, request).find((ip) => !ips.map(formatIp).includes(formatIp(ip)))
+  if (!lost) return []
+  const found = again(ledger, request, lost)
+  const why = found.ok ? 'its pool has no address of the other family' : found.refusal.message
+  return [warning('keptAddressLost', `${formatIp(lost)} was kept for this Service, and is not taken back: ${why}`)]
+}
+
+function lastOf(ledger: Ledger, { service, wanted, stack }: Request): readonly Ip[] {
+  const note = ledger.promises.noteOf(service.key)
+  if (!note || !isOpen(wanted) || stack === null) return []
+  return ipsOf(note).filter(({ family }) => familiesOf(stack).includes(family))
+}
+
+/** The answer of a stranger is no proof, and so does not take a kept address away. */
+function again(ledger: Ledger, request: Request, ip: Ip): Found {
+  const { service, terms } = request
+  const isKept = ledger.promises.noteOf(service.key)?.state === 'Kept'
+  const taken = ledger.takenAt(ip)
+  if (taken && !isServedBy(taken, service) && !(isKept && taken.by === 'stranger'))
+    return no({ code: 'addressInUse', message: sentenceAbout(taken) })
+  // A Service that does not ask for the address has no more right to it than any other.
+  const promised = isKept ? undefined : ledger.promises.at(formatIp(ip))
+  if (promised && terms.key === '') return no({ code: 'addressKept', message: `${formatIp(ip)} is ${promised.what}` })
+  return allocateExactly(ledger, { ...request, stack: ip.family }, [ip])
+}

@@ -1,0 +1,153 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Follows the reservations of administrators: wakes the Services that a change concerns, chooses addresses for those that
+ * only name a pool, and says who has each one. A move needs nothing here: promised.ts lets spec.service take the addresses.
+ */
+import { isDeepStrictEqual } from 'node:util'
+import { formatIp } from '../lib/ip.ts'
+import { BINDS, type Reservation } from '../model/reservation.ts'
+import type { Service } from '../model/service.ts'
+import { AddressLists, addressesOf } from './address-lists.ts'
+import { allocateExactly } from './admit.ts'
+import type { Lease, Ledger } from './ledger.ts'
+import { displacedBy, flawIn, isWithOwner } from './promised.ts'
+import { requestOf } from './request.ts'
+
+/** What the status of a reservation says. `service` has the addresses; '': none has. */
+export type ReservationState = Readonly<{
+  addresses: readonly string[]
+  state: 'InUse' | 'Reserved' | 'Refused'
+  service: string
+  message: string
+}>
+
+type Hooks = Readonly<{
+  serviceOf(key: string): Service | undefined
+  /** The Service needs a new decision. */
+  touch(key: string): void
+  free(pools: readonly string[]): void
+}>
+
+export class Reservations {
+  /** The names of those whose state may have changed. Whoever stores the states empties this set. */
+  readonly changed = new Set<string>()
+  readonly #ledger: Ledger
+  readonly #hooks: Hooks
+  /** The name in the annotation of each Service that has it. */
+  readonly #binders = new AddressLists()
+  /** Those that only name a pool, and have no address yet. */
+  readonly #open = new Set<string>()
+
+  constructor(ledger: Ledger, hooks: Hooks) {
+    this.#ledger = ledger
+    this.#hooks = hooks
+  }
+
+  /** Takes a new, changed or deleted (null) reservation. Addresses that were chosen for it stay, even if not stored yet. */
+  set(name: string, given: Reservation | null): void {
+    const { promises } = this.#ledger
+    const before = promises.reservation(name) ?? null
+    const isChosen = given?.addresses.length === 0 && given.pool === before?.pool
+    const now = given && before && isChosen ? { ...given, addresses: before.addresses } : given
+    this.changed.add(name)
+    if (isDeepStrictEqual(before, now)) return
+    this.#hooks.free(promises.setReservation(name, now))
+    if (now?.addresses.length === 0 && !now.flaw) this.#open.add(name)
+    else this.#open.delete(name)
+    for (const one of [before, now].filter((version) => version !== null)) {
+      const rivals = [...one.addresses, one.service].flatMap((what) => promises.reservationsOf(what))
+      for (const concerned of [one, ...rivals]) this.#wake(concerned)
+    }
+  }
+
+  /** The pools have changed. */
+  configured(): void {
+    for (const { name } of this.#ledger.promises.reservations()) this.changed.add(name)
+  }
+
+  /** Takes a Service before it is decided on. */
+  seen({ key, annotations }: Service): void {
+    const name = annotations[BINDS]
+    this.#binders.set(key, name === undefined ? [] : [name])
+  }
+
+  /** The Service was deleted, and had these addresses. */
+  gone(key: string, addresses: readonly string[]): void {
+    this.#binders.set(key, [])
+    this.#note([key, ...addresses])
+  }
+
+  /** Takes a verdict; `service` has the addresses from before. */
+  settled(service: Service, lease: Lease | null): void {
+    const had = addressesOf(service)
+    if (!this.#note([service.key, ...had, ...(lease?.ips ?? [])])) return
+    const request = requestOf(service, this.#ledger)
+    const { reservation } = request
+    if (reservation?.service !== service.key || !isWithOwner(this.#ledger, reservation)) return
+    const from = this.#hooks.serviceOf(displacedBy(request))
+    if (from && addressesOf(from).some((address) => lease?.ips.includes(address))) this.#hooks.touch(from.key)
+    // Those that share the addresses may come now.
+    if (lease && lease.ips.join() !== had.join()) this.#hooks.free([lease.pool])
+  }
+
+  /** Chooses addresses for the reservations that lack them. Call it when all that Services keep is booked. */
+  choose(): void {
+    for (const name of this.#open) {
+      const reservation = this.#ledger.promises.reservation(name)
+      if (!reservation || !this.#ledger.pool(reservation.pool)) continue
+      const held = this.#heldByBinder(reservation)
+      const addresses = (['ipv4', 'ipv6'] as const).flatMap((family) => {
+        const [free] = this.#ledger.freeIn(reservation.pool, family)
+        return held.find((address) => address.includes(':') === (family === 'ipv6')) ?? (free ? formatIp(free) : [])
+      })
+      if (addresses.length > 0) this.set(name, { ...reservation, addresses })
+    }
+  }
+
+  /** What the status of this reservation should say; null: there is no such reservation. */
+  stateOf(name: string): ReservationState | null {
+    const reservation = this.#ledger.promises.reservation(name)
+    if (!reservation) return null
+    const { addresses } = reservation
+    const [first = ''] = addresses.flatMap((address) => [...this.#ledger.holdersOf(address)]).toSorted()
+    const service = isWithOwner(this.#ledger, reservation) ? reservation.service : first
+    const message = flawIn(this.#ledger, reservation) ?? this.#whyNotWithOwner(reservation, service) ?? ''
+    return { addresses, service, message, state: message !== '' ? 'Refused' : service === '' ? 'Reserved' : 'InUse' }
+  }
+
+  /** Null also while spec.service does not exist and nobody else has the addresses: they wait for it. */
+  #whyNotWithOwner({ service: key }: Reservation, holder: string): string | null {
+    if (key === '' || key === holder) return null
+    const service = this.#hooks.serviceOf(key)
+    const cannot = `${key} cannot have the address`
+    if (service?.type !== 'LoadBalancer')
+      return service || holder !== ''
+        ? `${cannot}: it is no Service of type LoadBalancer that this controller handles`
+        : null
+    const request = requestOf(service, this.#ledger)
+    const found = request.wanted.ok ? allocateExactly(this.#ledger, request, request.wanted.ips) : request.wanted
+    return found.ok ? `${cannot}: its events say why` : `${cannot}: ${found.refusal.message}`
+  }
+
+  /** A Service that binds the reservation brings its addresses along. The last leader may have chosen them, and died. */
+  #heldByBinder({ name, pool, namespaces, service }: Reservation): readonly string[] {
+    const permitted = this.#binders.all(name).filter((key) => namespaces.some((one) => key.startsWith(`${one}/`)))
+    const leases = [service, ...permitted.toSorted()].flatMap((key) => this.#ledger.leaseOf(key) ?? [])
+    const { ips = [] } = leases.find((lease) => this.#ledger.means(pool, lease.pool)) ?? {}
+    return ips.filter((address) => this.#ledger.promises.reservationsOf(address).length === 0)
+  }
+
+  /** Returns whether some reservation has one of these addresses or Services. */
+  #note(addressesAndServices: readonly string[]): boolean {
+    const concerned = addressesAndServices.flatMap((what) => this.#ledger.promises.reservationsOf(what))
+    for (const { name } of concerned) this.changed.add(name)
+    return concerned.length > 0
+  }
+
+  #wake({ name, addresses, service, takeFrom }: Reservation): void {
+    this.changed.add(name)
+    const holders = addresses.flatMap((address) => [...this.#ledger.holdersOf(address)])
+    for (const key of [service, takeFrom, ...holders, ...this.#binders.all(name)])
+      if (this.#hooks.serviceOf(key)) this.#hooks.touch(key)
+  }
+}

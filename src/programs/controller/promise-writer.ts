@@ -1,0 +1,172 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The leader's part of AddressReservations: hands them to the allocator, and stores what it notes. During a term the allocator
+ * is right, and the objects follow it. They have a writer of their own, so that no Service waits for them.
+ */
+import { isDeepStrictEqual } from 'node:util'
+import type { Allocator } from '../../ipam/allocator.ts'
+import type { Clock, Timer } from '../../lib/clock.ts'
+import type { Log } from '../../lib/log.ts'
+import { isNote, type ObjectSink, RESERVATION } from '../../lib/object.ts'
+import type { Fields } from '../../lib/unchecked.ts'
+import { type AddressNote, noteName, statusOfNote } from '../../model/reservation.ts'
+import { Writer } from '../daemon/writer.ts'
+import type { ServiceEntry, Services } from './services.ts'
+import type { PromiseChange, StoredPromises } from './stored-promises.ts'
+
+export type PromiseWriterOptions = Readonly<{
+  promises: StoredPromises
+  services: Services
+  sink: ObjectSink
+  log: Log
+  clock: Clock
+  namespace: string
+  /** There is work to do. */
+  poke(): void
+}>
+
+/** The end of a kept address is looked for at most every second, and at least every hour: the clock may be set. */
+const LOOK_MS = { least: 1000, most: 3_600_000 }
+
+export class PromiseWriter {
+  readonly #options: PromiseWriterOptions
+  readonly #allocator: Allocator<ServiceEntry>
+  readonly #writer: Writer
+  readonly #beganMs: number
+  /** Statuses that are not written yet, by name. */
+  readonly #pending = new Map<string, Fields>()
+  /** Services whose note this term deletes. Any other deletion is by somebody who wants the address to be free. */
+  readonly #deleting = new Set<string>()
+  #timer: Timer | null = null
+  #timerForMs = Number.POSITIVE_INFINITY
+  #isMissingSaid = false
+
+  constructor(allocator: Allocator<ServiceEntry>, options: PromiseWriterOptions) {
+    const { promises, sink, log, clock } = options
+    this.#options = options
+    this.#allocator = allocator
+    this.#writer = new Writer(sink, log, clock)
+    this.#beganMs = clock.wallMs()
+    for (const [name, { reservation }] of promises.reservations) allocator.reservations.set(name, reservation)
+    this.#load([...promises.notes.values()].filter((note) => note !== null))
+    for (const service of promises.notes.keys()) allocator.notes.changed.add(service)
+  }
+
+  /** Takes a change of an object. */
+  take(change: PromiseChange): void {
+    const { promises, services } = this.#options
+    const { notes, reservations, ledger } = this.#allocator
+    if ('reservation' in change) {
+      reservations.set(change.reservation, promises.reservations.get(change.reservation)?.reservation ?? null)
+      return
+    }
+    const { service, type } = change
+    const note = promises.notes.get(service)
+    if (type === 'deleted' && !this.#deleting.delete(service)) {
+      notes.forget(service)
+      if (services.get(service)) this.#allocator.touch(service)
+    }
+    // The objects could not be read when the term began, or they come from a backup.
+    if (type === 'created' && note && note.sinceMs < this.#beganMs && !ledger.promises.noteOf(service))
+      this.#load([note])
+    notes.changed.add(service)
+  }
+
+  /** Tells the allocator the time. Call it before the allocator is told anything else. */
+  advance(): void {
+    this.#allocator.notes.advance(this.#options.clock.wallMs())
+  }
+
+  /** Writes what has changed; may be interrupted at each yield. */
+  *write(): Generator<void> {
+    const { notes, reservations } = this.#allocator
+    for (const service of notes.changed) {
+      notes.changed.delete(service)
+      this.#writeNote(service)
+      yield
+    }
+    for (const name of reservations.changed) {
+      reservations.changed.delete(name)
+      this.#writeState(name)
+      yield
+    }
+    this.#awaitEnd()
+  }
+
+  /** Resolves when all is written. */
+  flushed(): Promise<void> {
+    return this.#writer.flushed()
+  }
+
+  close(): void {
+    this.#timer?.cancel()
+    this.#writer.close()
+  }
+
+  #load(stored: readonly AddressNote[]): void {
+    this.advance()
+    this.#allocator.notes.load(stored, (key) => this.#options.services.get(key)?.service)
+    for (const { service } of stored) if (this.#options.services.get(service)) this.#allocator.touch(service)
+  }
+
+  #writeNote(service: string): void {
+    const { promises, namespace } = this.#options
+    const [name, note] = [noteName(service), this.#allocator.ledger.promises.noteOf(service)]
+    const stored = promises.notes.get(service)
+    if (!note && stored === undefined) {
+      // If a write is under way, its event leads here again.
+      this.#pending.delete(name)
+      return this.#writer.forget({ kind: RESERVATION, namespace, name })
+    }
+    const status = note ? statusOfNote(note) : {}
+    if (isDeepStrictEqual(status, this.#pending.get(name) ?? (stored && statusOfNote(stored)))) return
+    if (!note) this.#deleting.add(service)
+    this.#send(name, status)
+  }
+
+  #writeState(name: string): void {
+    const { promises, clock, log, namespace } = this.#options
+    const [state, stored] = [this.#allocator.reservations.stateOf(name), promises.reservations.get(name)]
+    if (!state || !stored) return
+    const before = this.#pending.get(name) ?? stored.status
+    if (Object.entries(state).every(([field, value]) => isDeepStrictEqual(before[field], value))) return
+    const since = before['service'] === state.service ? before['since'] : undefined
+    this.#send(name, { ...state, since: since ?? new Date(clock.wallMs()).toISOString() })
+    if (state.message === '' || state.message === before['message']) return
+    const [object, { uid }, { message }] = [{ kind: RESERVATION, namespace, name }, stored, state]
+    this.#writer.event({
+      object,
+      type: 'Warning',
+      reason: 'reservationRefused',
+      message,
+      ...(uid === undefined ? {} : { uid }),
+    })
+    log.warn(message, { event: 'reservationRefused', object: `${RESERVATION}/${namespace}/${name}` })
+  }
+
+  #send(name: string, status: Fields): void {
+    const { promises, log, namespace } = this.#options
+    const object = { kind: RESERVATION, namespace, name }
+    this.#pending.set(name, status)
+    this.#writer.status({ object, status, annotations: {} }, (outcome) => {
+      if (this.#pending.get(name) === status) this.#pending.delete(name)
+      if (outcome.type === 'written' && outcome.resourceVersion === undefined) promises.wrote(name, status)
+      if (outcome.type !== 'gone' || !isNote(object) || !('state' in status) || this.#isMissingSaid) return
+      this.#isMissingSaid = true
+      log.warn('a restart will forget who had which address: apply the CRD addressreservations.ipam.metallb.io')
+    })
+  }
+
+  #awaitEnd(): void {
+    const { clock, poke } = this.#options
+    const { nextEndMs } = this.#allocator.notes
+    if (nextEndMs === this.#timerForMs) return
+    this.#timer?.cancel()
+    this.#timerForMs = nextEndMs
+    if (nextEndMs === Number.POSITIVE_INFINITY) return
+    this.#timer = clock.after(Math.min(Math.max(nextEndMs - clock.wallMs(), LOOK_MS.least), LOOK_MS.most), () => {
+      this.#timerForMs = Number.POSITIVE_INFINITY
+      poke()
+    })
+  }
+}
