@@ -42,8 +42,21 @@ spec:
     - 192.168.3.0/28
   autoAssign: false
   allowExternalIPs: true
+  keepFor: 24h
   announceClasses:
     - gateway.nginx.org/nginx-gateway-controller
+---
+apiVersion: ipam.metallb.io/v1alpha1
+kind: AddressReservation
+metadata:
+  name: front-door
+  namespace: metallb-system
+spec:
+  pool: gateways
+  addresses: [192.168.3.1]
+  namespaces: [edge]
+  service: edge/gateway
+  takeFrom: edge/ingress
 ---
 # A pool for Services that name it. The first annotation says that other clusters announce its addresses, too. The second
 # one lets it overlap an old pool until that is deleted; a BGPPeer can have it, too:

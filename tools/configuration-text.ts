@@ -16,6 +16,7 @@ This page lists every field. \`kubectl explain ipaddresspool.spec\` shows the sa
 | [L2Advertisement](#l2advertisement) | which nodes answer for them on the local network |
 | [BGPAdvertisement](#bgpadvertisement) | which routers get routes to them |
 | [BGPPeer](#bgppeer), [BFDProfile](#bfdprofile), [Community](#community) | how the nodes talk to the routers |
+| [AddressReservation](#addressreservation) | which address is held for whom |
 | [GlobalService](#globalservice) | which clusters share an address, and which of them gets the traffic |
 | [Service](#service) | what one Service asks for |
 

@@ -16,6 +16,24 @@ const METALLB = 'metallb.io'
 
 /** `path!` is required; then type or format, range, words of an enum, default. `selector`: a LabelSelector. */
 const FIELDS: Readonly<Record<string, readonly string[]>> = {
+  'AddressReservation v1alpha1': [
+    'spec: object',
+    'spec.addresses: []string',
+    'spec.namespaces: []string',
+    'spec.pool: string',
+    'spec.service: string',
+    'spec.takeFrom: string',
+    'status: object',
+    'status.addresses: []string',
+    'status.backends: string',
+    'status.keepSeconds: int64',
+    'status.message: string',
+    'status.ports: []string',
+    'status.service: string',
+    'status.sharingKey: string',
+    'status.since: string',
+    'status.state: string',
+  ],
   'BFDProfile v1beta1': [
     'spec: object',
     'spec.detectMultiplier: int32 2..255',
@@ -194,6 +212,7 @@ const FIELDS: Readonly<Record<string, readonly string[]>> = {
     'spec.announceClasses: []string',
     'spec.autoAssign: boolean = true',
     'spec.avoidBuggyIPs: boolean = false',
+    'spec.keepFor: string',
     'spec.serviceAllocation: object',
     'spec.serviceAllocation.namespaceSelectors: []selector',
     'spec.serviceAllocation.namespaces: []string',
@@ -206,6 +225,7 @@ const FIELDS: Readonly<Record<string, readonly string[]>> = {
     'status.availableIPv6!: int64',
     'status.free: string',
     'status.inUse: string',
+    'status.kept: string',
   ],
   'L2Advertisement v1beta1': [
     'spec: object',
@@ -304,6 +324,18 @@ function load(file: string): Crd {
 /** `name jsonPath type`, with ` wide` for priority 10: shown by `kubectl get -o wide` only. */
 const COLUMNS: [plural: string, versions: string[], columns: string[], group?: string][] = [
   [
+    'addressreservations',
+    ['v1alpha1'],
+    [
+      'Addresses .status.addresses string',
+      'State .status.state string',
+      'Service .status.service string',
+      'Since .status.since date',
+      'Message .status.message string',
+    ],
+    'ipam.metallb.io',
+  ],
+  [
     'bfdprofiles',
     ['v1beta1'],
     [
@@ -378,6 +410,7 @@ const COLUMNS: [plural: string, versions: string[], columns: string[], group?: s
       'Addresses .spec.addresses string',
       'In Use .status.inUse string',
       'Free .status.free string',
+      'Kept .status.kept string',
     ],
   ],
   [
@@ -422,7 +455,9 @@ for (const [plural, versions, columns, group = METALLB] of COLUMNS) {
       versions,
     )
     for (const version of spec.versions) {
-      assert.deepEqual([version['served'], version['subresources']], [true, { status: {} }])
+      // One request creates a note of the controller with its status.
+      const subresources = plural === 'addressreservations' ? undefined : { status: {} }
+      assert.deepEqual([version['served'], version['subresources']], [true, subresources])
       assert.equal(version['storage'], version.name === versions.at(-1))
       assert.deepEqual((version.additionalPrinterColumns ?? []).map(columnText), columns)
     }

@@ -14,6 +14,7 @@ const KINDS = [
   'BGPPeer',
   'BFDProfile',
   'Community',
+  'AddressReservation',
   'GlobalService',
 ]
 

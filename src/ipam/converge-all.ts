@@ -68,7 +68,7 @@ function* keep(turn: Turn, services: readonly Service[]): Generator<ServedServic
     const request = requestOf(service, ledger)
     const found = review(ledger, request)
     const awaitsChoice = request.reservation?.addresses.length === 0
-    if (found.kept && !lacksSecond(request, found.kept) && !awaitsChoice) {
+    if (found.kept && !awaitsChoice && !lacksSecond(request, found.kept)) {
       yield decided(turn, service, settle(ledger, request, found))
       continue
     }

@@ -45,7 +45,7 @@ function wantedOf(ledger: Ledger, request: Request, reservation: Reservation): W
   const isHolder = addressesOf(service).some((address) => addresses.includes(address))
   const foreign = isHolder && service.key === takeFrom ? null : whyNotFor(ledger, request, reservation)
   if (foreign !== null) return no('addressReserved', `AddressReservation ${name} ${foreign}`)
-  const flaw = flawIn(ledger, reservation)
+  const flaw = whyUnusable(ledger, reservation)
   if (flaw !== null) return no('invalidReservation', `AddressReservation ${name} cannot be used: ${flaw}`)
   if (!own.ok) return own
   const families = stack === null ? [] : familiesOf(stack)
@@ -80,11 +80,16 @@ export function ipsOf({ addresses }: Pick<Reservation, 'addresses'>): readonly I
 }
 
 /** Why no Service can get the addresses of this reservation, and what to do; null: one can. */
+export function whyUnusable(ledger: Ledger, reservation: Reservation): string | null {
+  const { pool, addresses } = reservation
+  return flawIn(ledger, reservation) ?? (addresses.length > 0 ? null : `pool ${pool} has no free address; add addresses to the pool`)
+}
+
+/** The same, as far as it is known before addresses are chosen. */
 export function flawIn(ledger: Ledger, reservation: Reservation): string | null {
   const { name, flaw, pool, addresses, service } = reservation
   if (flaw) return `${flaw.field}: ${flaw.message}`
   if (pool !== '' && !ledger.pool(pool)) return `there is no pool ${quote(pool)}; create the pool, or change spec.pool`
-  if (addresses.length === 0) return `pool ${pool} has no free address; add addresses to the pool`
   for (const what of [...addresses, service]) {
     const [first] = ledger.promises.reservationsOf(what)
     if (first && first.name !== name)

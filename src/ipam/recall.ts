@@ -4,7 +4,9 @@ import { formatIp, type Ip } from '../lib/ip.ts'
 import { allocateExactly, type Found, no } from './admit.ts'
 import { familiesOf } from './family.ts'
 import type { Bid, Ledger } from './ledger.ts'
+import { automaticGroups } from './pools.ts'
 import { ipsOf } from './promised.ts'
+import { autoAssignOff } from './refusal.ts'
 import { isOpen, type Request } from './request.ts'
 import { type ServiceEvent, warning } from './review.ts'
 import { isServedBy, sentenceAbout } from './taken.ts'
@@ -54,8 +56,11 @@ function again(ledger: Ledger, request: Request, ip: Ip): Found {
   const taken = ledger.takenAt(ip)
   if (taken && !isServedBy(taken, service) && !(isKept && taken.by === 'stranger'))
     return no({ code: 'addressInUse', message: sentenceAbout(taken) })
-  // A Service that does not ask for the address has no more right to it than any other.
+  // Unless the address is kept for it, the Service has no more right to it than any other.
   const promised = isKept ? undefined : ledger.promises.at(formatIp(ip))
   if (promised && terms.key === '') return no({ code: 'addressKept', message: `${formatIp(ip)} is ${promised.what}` })
+  const pool = ledger.poolAt(ip)
+  const isOffered = request.pool !== '' || (pool && automaticGroups([pool], service).flat().length > 0)
+  if (!isKept && !isOffered) return no(autoAssignOff(pool ? [pool.name] : []))
   return allocateExactly(ledger, { ...request, stack: ip.family }, [ip])
 }

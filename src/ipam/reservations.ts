@@ -10,7 +10,7 @@ import type { Service } from '../model/service.ts'
 import { AddressLists, addressesOf } from './address-lists.ts'
 import { allocateExactly } from './admit.ts'
 import type { Lease, Ledger } from './ledger.ts'
-import { displacedBy, flawIn, isWithOwner } from './promised.ts'
+import { displacedBy, isWithOwner, whyUnusable } from './promised.ts'
 import { requestOf } from './request.ts'
 
 /** What the status of a reservation says. `service` has the addresses; '': none has. */
@@ -111,7 +111,7 @@ export class Reservations {
     const { addresses } = reservation
     const [first = ''] = addresses.flatMap((address) => [...this.#ledger.holdersOf(address)]).toSorted()
     const service = isWithOwner(this.#ledger, reservation) ? reservation.service : first
-    const message = flawIn(this.#ledger, reservation) ?? this.#whyNotWithOwner(reservation, service) ?? ''
+    const message = whyUnusable(this.#ledger, reservation) ?? this.#whyNotWithOwner(reservation, service) ?? ''
     return { addresses, service, message, state: message !== '' ? 'Refused' : service === '' ? 'Reserved' : 'InUse' }
   }
 

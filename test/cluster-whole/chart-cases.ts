@@ -25,6 +25,7 @@ import { CHART, helmProgram } from '../../tools/chart.ts'
 import { guide } from '../cluster/guide-text.ts'
 import { applyText, fileOf, SYSTEM } from './guide-cluster.ts'
 import { CLIENT, CLIENT_ROUTES, runScript, startClientRouter } from './guide-scripts.ts'
+import { replaceIngress } from './replace-ingress.ts'
 
 const PLUGIN = join(import.meta.dirname, '../../bin/kubectl-metallb')
 const CONFIGURATIONS = '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations'
@@ -136,6 +137,8 @@ test('an upgrade and a rollback keep the pool and the address', async () => {
   await pooled()
   assert.match(await helm('list'), /metallb-0\.0\.9/)
 })
+
+test('docs/guides/replace-ingress-nginx.md: the address moves there and back under traffic', () => replaceIngress(scene))
 
 test('what is uninstalled leaves the pool and the address, and an installation with a guide’s values takes them up', async () => {
   await helm('uninstall', 'metallb', '--wait')

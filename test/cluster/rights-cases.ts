@@ -27,6 +27,7 @@ const EVENTS = '/api/v1/namespaces/default/events'
 const L2_STATUSES = '/apis/metallb.io/v1beta1/namespaces/metallb-system/servicel2statuses'
 const BGP_STATUSES = '/apis/metallb.io/v1beta1/namespaces/metallb-system/servicebgpstatuses'
 const SESSION_STATES = '/apis/metallb.io/v1beta1/namespaces/metallb-system/bgpsessionstates'
+const RESERVATIONS = '/apis/ipam.metallb.io/v1alpha1/namespaces/metallb-system/addressreservations'
 const OLD_KINDS = new Set(['addresspools.metallb.io', 'bgpsessionstates.frrk8s.metallb.io'])
 const CONTROLLER_PORT = 9120
 const STANDBY_PORT = 9121
@@ -108,7 +109,7 @@ async function startAll(): Promise<void> {
 async function configure(): Promise<void> {
   const passwordSecret = { name: 'tor-password' }
   const peering = { myASN: 64500, peerASN: 64501, peerAddress: '10.0.0.9', enableGracefulRestart: true, passwordSecret }
-  await apply(client, [pool('a', '192.0.2.1-192.0.2.9')])
+  await apply(client, [metallb('IPAddressPool', 'a', { addresses: ['192.0.2.1-192.0.2.9'], keepFor: '1s' })])
   await apply(client, [metallb('L2Advertisement', 'a', {}), metallb('BGPAdvertisement', 'a', {})])
   await apply(client, [metallb('BGPPeer', 'tor', peering, 'v1beta2'), password('first')])
   await apply(client, [service('web'), endpointSlice('web', [NODE])])
@@ -206,6 +207,11 @@ async function tidyUp(): Promise<void> {
     holds: (all) => [...all.values()].some(({ status }) => fieldAt(status, 'bgpPeer') === 'extra'),
     what: 'the speaker says that it has no session with extra',
   })
+  await client.create(service('brief'))
+  const note = { path: RESERVATIONS, name: 'service.default.brief' }
+  await observed(client, note, (object) => object !== undefined, 'the controller notes the address')
+  await client.delete(service('brief'))
+  await observed(client, note, (object) => object === undefined, 'the address is no longer kept')
   for (const object of extra) await client.delete(object)
   const expected = programs.length * (extra.length + 1) // the first one is made at the start
   await until(

@@ -18,6 +18,7 @@ const STATUS = '/api/v1/namespaces/default/services/victim/status'
 const SECRETS = '/api/v1/namespaces/metallb-system/secrets'
 const [CONFIG_MAPS, LAST_VALID] = ['/api/v1/namespaces/metallb-system/configmaps', 'metallb-last-valid']
 const COMMUNITIES = '/apis/metallb.io/v1beta1/namespaces/metallb-system/communities'
+const RESERVATIONS = '/apis/ipam.metallb.io/v1alpha1/namespaces/metallb-system/addressreservations'
 const GUARD = '/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings/metallb-system-guard'
 const ROOT = join(import.meta.dirname, '../..')
 const EVERYTHING = { apiGroups: ['*'], apiVersions: ['*'], operations: ['*'], resources: ['*/*'], scope: '*' }
@@ -39,6 +40,10 @@ const secret = (name: string, type: string, metadata: object = {}): object => {
   return { apiVersion: 'v1', kind: 'Secret', type, metadata: { name, ...metadata } }
 }
 const community = { apiVersion: 'metallb.io/v1beta1', kind: 'Community', metadata: { name: 'x' }, spec: {} }
+const reservation = (name: string, sections: object) => {
+  return { apiVersion: 'ipam.metallb.io/v1alpha1', kind: 'AddressReservation', metadata: { name, namespace: 'metallb-system' }, ...sections }
+}
+const DOOR = { spec: { addresses: ['192.0.2.7'] } }
 const RELEASE = { labels: { owner: 'helm', name: 'metallb', status: 'deployed', version: '99' } }
 const CLUSTER = { labels: { 'fleet.metallb.io/cluster': 'x' } }
 const PASSWORDS = 'metallb-bgp-passwords'
@@ -99,6 +104,10 @@ const ATTACKS: readonly Attempt[] = [
   ['one more cluster with a name of ours', 'controller', 'POST', SECRETS, secret(PASSWORDS, 'Opaque', CLUSTER)],
   ['the same with one of our Secrets', 'controller', 'PATCH', `${SECRETS}/metallb-webhook-cert`, { metadata: RELEASE }],
   ['a change of the configuration', 'controller', 'POST', COMMUNITIES, community],
+  ['a reservation', 'controller', 'POST', RESERVATIONS, reservation('x', DOOR)],
+  ['a note with a spec', 'controller', 'POST', RESERVATIONS, reservation('service.a.b', DOOR)],
+  ['a move', 'controller', 'PATCH', `${RESERVATIONS}/door`, { spec: { service: 'a/b' } }],
+  ['one reservation less', 'controller', 'DELETE', `${RESERVATIONS}/door`, {}],
 ]
 
 /** Some that would outlive the stolen token. */
@@ -121,6 +130,9 @@ const WORK: readonly Attempt[] = [
   ['the rank of a cluster', 'fleet', 'PATCH', STATUS, annotated('fleet.metallb.io/rank')],
   ['a Secret', 'controller', 'POST', SECRETS, secret(PASSWORDS, 'Opaque', { labels: { app: 'metallb' } })],
   ['a trial', 'controller', 'POST', `${COMMUNITIES}?dryRun=All`, community],
+  ['who has a reservation', 'controller', 'PATCH', `${RESERVATIONS}/door`, { status: { service: 'a/b' } }],
+  ['a note', 'controller', 'POST', RESERVATIONS, reservation('service.a.b', { status: { state: 'Kept' } })],
+  ['one note less', 'controller', 'DELETE', `${RESERVATIONS}/service.a.b`, {}],
 ]
 
 function annotated(key: string): object {
@@ -130,7 +142,7 @@ function annotated(key: string): object {
 /** Tests on a cluster that has the manifests, also those of the fleet controller. */
 export function testStolenTokens(server: () => ApiServer): void {
   const attempt = async ([, thief, method, path, body]: Attempt) => {
-    const type = method === 'POST' ? 'json' : `${Array.isArray(body) ? 'json-patch' : 'merge-patch'}+json`
+    const type = method !== 'PATCH' ? 'json' : `${Array.isArray(body) ? 'json-patch' : 'merge-patch'}+json`
     return await server()
       .clientFor(serviceAccount(thief).name)
       .send(method, path, { body, type: `application/${type}` })
@@ -146,6 +158,7 @@ export function testStolenTokens(server: () => ApiServer): void {
   test('there is a Service to steal, and the API server knows the guard', async () => {
     before = await configuration()
     await server().client.create(service('victim'))
+    await server().client.create(reservation('door', DOOR))
     await until(
       () => isRefused(TOKEN),
       () => 'the first attack succeeds',

@@ -313,7 +313,7 @@ export const ALLOCATION_RULES = [
     [
       'port-free',
       'no port of a shared address is given twice',
-      'if (user !== undefined && user !== service)',
+      'if (user !== undefined && !ignored.includes(user))',
       'if (false)',
     ],
     ['protocol-apart', 'one port number of two protocols is two ports', '`${protocol}/${port}`', 'String(port)'],

@@ -9,8 +9,8 @@ export const ORDER_RULES = [
     [
       'keepers-first',
       'who keeps an address is never displaced by one who must move',
-      'else others.push(service)',
-      'else yield [service, converge(ledger, service)]',
+      '} else others.push(service)',
+      '} else yield [service, converge(ledger, service)]',
     ],
     [
       'sharers-stay-together',
@@ -27,7 +27,7 @@ export const ORDER_RULES = [
     [
       'second-address-last',
       'nobody who keeps an address gets a second one before who waits for a first one',
-      'if (found.kept && !lacksSecond(request, found.kept)) {',
+      'if (found.kept && !awaitsChoice && !lacksSecond(request, found.kept)) {',
       'if (found.kept) {',
     ],
     [

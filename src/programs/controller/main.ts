@@ -3,6 +3,7 @@
 
 import { systemClock as clock, sleep, within } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
+import type { KubeObject } from '../../lib/object.ts'
 import { registerClientMetrics } from '../daemon/client-metrics.ts'
 import { type DaemonBase, DEFAULT_NAMESPACE, FAREWELL_MS, openDaemon, runUntilStopped } from '../daemon/daemon.ts'
 import { whenUsable } from '../daemon/usable-files.ts'
@@ -17,6 +18,7 @@ import { NO_CLUSTER } from './questions/cluster-reader.ts'
 import { occupiedIn } from './questions/occupied.ts'
 import { runningIn } from './services.ts'
 import { lossesBy, type ObjectChange } from './webhooks/losses.ts'
+import { judgeReservation } from './webhooks/reservations.ts'
 import type { Webhooks, WebhooksOptions } from './webhooks/webhooks.ts'
 
 /** Time for callers to learn that this replica is stopping. */
@@ -70,6 +72,7 @@ async function openController(
   const documents = controllerDocuments({ view, history, leader, cluster, certificate, clock })
   Object.assign(shown, { documents, api })
   const known = {
+    reservation: (object: KubeObject) => judgeReservation(object, view),
     losses: (change: ObjectChange) => lossesBy(change, runningIn(view)),
     occupied: () => occupiedIn(view, cluster),
   }
@@ -109,7 +112,7 @@ function expectStart(flags: ControllerFlags, { isInCluster, readiness }: DaemonB
 async function openWebhooks(
   flags: ControllerFlags,
   { api, namespace }: ControllerEnvironment,
-  { log, readiness, losses, occupied }: DaemonBase & Required<Pick<WebhooksOptions, 'losses' | 'occupied'>>,
+  { log, readiness, losses, reservation, occupied }: DaemonBase & Required<Pick<WebhooksOptions, 'losses' | 'reservation' | 'occupied'>>,
 ): Promise<Webhooks | null> {
   if (!api || flags['webhook-mode'] === 'disabled') return null
   const { startWebhooks, WEBHOOK_PORT } = await import('./webhooks/webhooks.ts')
@@ -126,6 +129,7 @@ async function openWebhooks(
     port: WEBHOOK_PORT,
     readiness,
     losses,
+    reservation,
     occupied,
   })
 }

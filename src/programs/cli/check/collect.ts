@@ -7,12 +7,13 @@ import { poolWarnings } from '../../../advice/warnings/pools.ts'
 import { selectorWarnings } from '../../../advice/warnings/selectors.ts'
 import type { CheckRule, ClusterNetwork, Subject } from '../../../advice/warnings/subject.ts'
 import { takenAddresses } from '../../../ipam/taken.ts'
-import { type KubeObject, keyOfRef } from '../../../lib/object.ts'
+import { type KubeObject, keyOfRef, RESERVATION } from '../../../lib/object.ts'
 import type { Problem } from '../../../lib/problem.ts'
 import { listAt, textAt } from '../../../lib/unchecked.ts'
 import { comparePaths } from '../../../manifests/files.ts'
 import type { ManifestObjects } from '../../../manifests/objects.ts'
 import { draftModel } from '../../../model/load.ts'
+import { reservationProblems } from '../../../model/reservation.ts'
 import { handles, parseService, type Service } from '../../../model/service.ts'
 import { globalServicesIn, withFleetAddress } from '../global-services.ts'
 import { passedOverIn, seemsMissing } from '../passed-over.ts'
@@ -67,7 +68,8 @@ export function collectProblems(
   const subject: Subject = { draft, objects, services, others, networks, taken, unusable }
   const warnings = RULES.flatMap((rule) => [...rule(subject)])
   const ofConfiguration = draft.problems.filter((problem) => !isFollowOn(problem, subject))
-  const found = [...ofConfiguration, ...parsed.problems, ...globalServices.problems, ...warnings]
+  const reservations = objects.flatMap((one) => (one.kind === RESERVATION ? reservationProblems(one, options.namespace) : []))
+  const found = [...ofConfiguration, ...reservations, ...parsed.problems, ...globalServices.problems, ...warnings]
   // Object by object, because finding a place reads the document again, and remembers only the last one.
   const byObject = Map.groupBy(shortened(found.map(softened)), ({ object }) => keyOfRef(object))
   const located = [...byObject.values()].flat().map((problem) => files.locate(problem))

@@ -5,6 +5,7 @@
  */
 
 import { metallbObjects, type Subject, warning } from '../../../advice/warnings/subject.ts'
+import { bookReservations } from '../../../advice/warnings/reservations.ts'
 import { addressesOf } from '../../../ipam/address-lists.ts'
 import { converge } from '../../../ipam/converge.ts'
 import { Ledger } from '../../../ipam/ledger.ts'
@@ -12,7 +13,7 @@ import type { Refusal } from '../../../ipam/refusal.ts'
 import { type Request, requestOf } from '../../../ipam/request.ts'
 import { type SharingConflict, Usage } from '../../../ipam/sharing.ts'
 import { formatIp, parseIp } from '../../../lib/ip.ts'
-import { type KubeObject, keyOf, keyOfObject } from '../../../lib/object.ts'
+import { type KubeObject, keyOf, keyOfObject, RESERVATION } from '../../../lib/object.ts'
 import type { Problem } from '../../../lib/problem.ts'
 import { fieldText } from '../../../lib/problem.ts'
 import { type AnnotationName, LEGACY_PREFIX, PREFIX } from '../../../model/annotations.ts'
@@ -25,6 +26,7 @@ import { list, quote } from '../../../model/wording.ts'
 export function* requestWarnings(subject: Subject): Generator<Problem> {
   const objects = new Map(subject.objects.map((object) => [keyOfObject(object), object]))
   const ledger = ledgerOf(subject)
+  if (ledger) yield* bookReservations(ledger, subject.objects)
   const isUncertain = uncertainty(subject)
   const usages = new Map<string, Usage>()
   for (const service of subject.services) {
@@ -64,20 +66,23 @@ function refusalOf(service: Service, ledger: Ledger | null): Refusal | null {
   return refusal
 }
 
-/** Returns a function that tells whether a refusal depends on the labels of a Namespace that is not in the files. */
+/** Returns a function that tells whether a refusal depends on a Namespace or a reservation that is not in the files. */
 function uncertainty(subject: Subject): (refusal: Refusal, service: Service) => boolean {
   const known = new Set(subject.objects.filter(({ kind }) => kind === 'Namespace').map(({ metadata }) => metadata.name))
   const byLabels = metallbObjects(subject, 'IPAddressPool').some(({ spec }) => {
     const { serviceAllocation } = (spec ?? {}) as Partial<IPAddressPoolSpec>
     return (serviceAllocation?.namespaceSelectors ?? []).length > 0
   })
-  return ({ code }, { namespace }) =>
-    byLabels && !known.has(namespace) && (code === 'noAvailablePool' || code === 'poolNotForService')
+  const hasReservations = subject.objects.some(({ kind }) => kind === RESERVATION)
+  return ({ code }, { namespace }) => {
+    if (code === 'unknownReservation') return !hasReservations
+    return byLabels && !known.has(namespace) && (code === 'noAvailablePool' || code === 'poolNotForService')
+  }
 }
 
-/** global-services.ts reports this at the GlobalService, which has the address. */
+/** This is reported at the reservation or the GlobalService, which has the address. */
 function isSaidElsewhere({ code }: Refusal, { annotations }: Service): boolean {
-  return code === 'addressInNoPool' && Object.hasOwn(annotations, FLEET_ADDRESS)
+  return code === 'invalidReservation' || (code === 'addressInNoPool' && Object.hasOwn(annotations, FLEET_ADDRESS))
 }
 
 /** Returns the field that contains the refused request. */

@@ -146,7 +146,7 @@ function verdictOf({ refusals, warnings, missing }: Judgement, more: readonly st
 }
 
 /** The message describes the first problem and counts the others; `causes` lists them. */
-function refusalOf(problems: readonly Problem[]): AdmissionRefusal | null {
+export function refusalOf(problems: readonly Problem[]): AdmissionRefusal | null {
   const [first, ...others] = problems
   if (!first) return null
   const codes = [...new Set(others.map(({ code }) => code))].join(', ')

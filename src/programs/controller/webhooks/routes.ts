@@ -12,7 +12,7 @@ import type {
 import type { KubeApi } from '../../../kube/api.ts'
 import { IP_ADDRESS_POOLS, SERVICES } from '../../../kube/resource.ts'
 import type { Log } from '../../../lib/log.ts'
-import type { KubeObject } from '../../../lib/object.ts'
+import { type KubeObject, RESERVATION } from '../../../lib/object.ts'
 import type { Compute } from '../../../lib/turns.ts'
 import { validateStructure } from '../../../manifests/schema.ts'
 import { unknownAnnotations } from '../../../model/annotations.ts'
@@ -27,6 +27,7 @@ type Context = Readonly<{
   namespace: string
   log: Log
   losses(change: ObjectChange): readonly string[]
+  reservation?: (object: KubeObject) => AdmissionVerdict
   occupied?: () => Promise<Occupied>
 }>
 
@@ -41,6 +42,8 @@ export function routeOf(path: string, isSecret: boolean, context: Context): Webh
     const { object, oldObject } = request
     const kind = (object ?? oldObject)?.kind
     if (object && kind === SERVICES.kind) return await warnOfAnnotations(object, compute)
+    const { reservation } = context
+    if (object && kind === RESERVATION && isSecret && reservation) return await compute(() => reservation(object))
     const rule = RULES.find(({ resource }) => resource.kind === kind)
     if (!rule) return { refusal: null, warnings: [] }
     const { refusal, warnings } = await admit(rule, request, { api: isSecret ? api : null, namespace, compute })

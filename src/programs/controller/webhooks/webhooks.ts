@@ -14,6 +14,8 @@ import type { Readiness } from '../../listeners/readiness.ts'
 import type { TlsSettings } from '../../listeners/tls-settings.ts'
 import type { Usable } from './certificate-state.ts'
 import { Certificates } from './certificates.ts'
+import type { AdmissionVerdict } from '../../../kube/admission-review.ts'
+import type { KubeObject } from '../../../lib/object.ts'
 import type { ObjectChange } from './losses.ts'
 import { routeOf } from './routes.ts'
 
@@ -43,6 +45,8 @@ export type WebhooksOptions = Readonly<{
   readiness: Readiness
   /** Warns of what running Services lose by a change. */
   losses: (change: ObjectChange) => readonly string[]
+  /** Judges an AddressReservation. */
+  reservation?: (object: KubeObject) => AdmissionVerdict
   /** Finds the addresses that no pool should contain. */
   occupied?: () => Promise<Occupied>
 }>

@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Controllers that follow each other, on objects in memory and on a directory: what one has noted, the next one knows. */
+import assert from 'node:assert/strict'
+import { readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { scratchDirectory } from '../../../lab/cluster/scratch.ts'
+import { pool } from '../../../test/model/objects.ts'
+import { MemoryObjects } from '../../../test/sim/memory-objects.ts'
+import { systemClock } from '../../lib/clock.ts'
+import { createLog } from '../../lib/log.ts'
+import { isNote, type KubeObject, type ObjectSink, type ObjectSource } from '../../lib/object.ts'
+import { fieldsOf } from '../../lib/unchecked.ts'
+import { openDirectory } from '../../manifests/directory.ts'
+import { Controller } from './controller.ts'
+import { judgeReservation } from './webhooks/reservations.ts'
+
+const [namespace, log] = ['metallb-system', createLog('none')]
+const KEEPING = pool('p', ['192.0.2.1-192.0.2.9'], { keepFor: '1h' })
+const metadata = (name: string, where: string) => ({ name, namespace: where, labels: {}, annotations: {} })
+const service = (name: string): KubeObject => {
+  return { apiVersion: 'v1', kind: 'Service', metadata: metadata(name, 'shop'), spec: { type: 'LoadBalancer', ports: [{ port: 80 }] } }
+}
+const reservation = (name: string, spec: object, where = namespace): KubeObject => {
+  return { apiVersion: 'ipam.metallb.io/v1alpha1', kind: 'AddressReservation', metadata: metadata(name, where), spec }
+}
+
+/** Runs a controller, lets it settle after each step, and returns what the Services hold. */
+async function run(client: ObjectSource & ObjectSink, ...steps: readonly ((controller: Controller) => unknown)[]) {
+  const controller = new Controller({ source: client, sink: client, log, clock: systemClock, namespace, classes: [], fillDefaults: true })
+  await controller.start()
+  for (const step of steps) {
+    await step(controller)
+    await controller.settled()
+  }
+  await controller.stop()
+  return Object.fromEntries(Array.from(controller.view.services.values(), (one) => [one.service.name, one.held.ips.join()]))
+}
+
+const statusOf = (api: MemoryObjects, key: string) => fieldsOf(api.objects.get(key)?.['status'])
+const NOTE = 'AddressReservation/metallb-system/service.shop.web'
+
+test('a Service that is deleted while no controller runs gets its address back, and the pool counts the address', async () => {
+  const api = new MemoryObjects({ versioned: true })
+  api.apply(KEEPING, service('web'))
+  await run(api.open())
+  api.delete('Service', 'shop', 'web')
+  api.apply(service('other'))
+  assert.deepEqual(await run(api.open()), { other: '192.0.2.2' })
+  assert.deepEqual([statusOf(api, NOTE)['state'], statusOf(api, 'IPAddressPool/metallb-system/p')['kept']], ['Kept', '1'])
+  api.apply(service('web'))
+  assert.deepEqual(await run(api.open()), { other: '192.0.2.2', web: '192.0.2.1' })
+  const written = api.statusWrites.length
+  await run(api.open())
+  assert.equal(api.statusWrites.length, written, 'a restart writes nothing')
+})
+
+test('who deletes the note frees the address', async () => {
+  const api = new MemoryObjects({ versioned: true })
+  api.apply(KEEPING, service('web'))
+  const held = await run(
+    api.open(),
+    () => api.delete('Service', 'shop', 'web'),
+    () => api.delete('AddressReservation', namespace, 'service.shop.web'),
+    () => api.apply(service('other')),
+  )
+  assert.deepEqual([held, api.objects.has(NOTE)], [{ other: '192.0.2.1' }, false])
+})
+
+test('a pool comes back under another name and another leader; only meanwhile are there notes', async () => {
+  const api = new MemoryObjects({ versioned: true })
+  const notes = () => api.objects.values().filter(({ kind, metadata: { name } }) => isNote({ kind, name })).toArray().length
+  api.apply(pool('old', ['192.0.2.1-192.0.2.9']))
+  const before = await run(api.open(), ...['e', 'd', 'c', 'b', 'a'].map((name) => () => api.apply(service(name))))
+  assert.equal(notes(), 0)
+  await run(api.open(), () => api.delete('IPAddressPool', namespace, 'old'))
+  assert.equal(notes(), 5)
+  assert.deepEqual(await run(api.open(), () => api.apply(pool('new', ['192.0.2.1-192.0.2.9']))), before)
+  assert.equal(notes(), 0)
+})
+
+test('a reservation says who has it since when, and has a Warning when its pool vanishes', async () => {
+  const api = new MemoryObjects({ versioned: true })
+  api.apply(KEEPING, reservation('door', { pool: 'p', service: 'shop/web' }), service('a'), service('web'))
+  assert.deepEqual(await run(api.open()), { a: '192.0.2.2', web: '192.0.2.1' })
+  const { since, ...status } = statusOf(api, 'AddressReservation/metallb-system/door')
+  assert.deepEqual(status, { addresses: ['192.0.2.1'], service: 'shop/web', state: 'InUse', message: '' })
+  assert.ok(Date.parse(String(since)) <= Date.now())
+  await run(api.open(), () => api.delete('IPAddressPool', namespace, 'p'))
+  const events = api.eventWrites.filter(({ reason }) => reason === 'reservationRefused').map(({ message }) => message)
+  assert.deepEqual(events, ['there is no pool "p"; create the pool, or change spec.pool'])
+})
+
+test('a directory keeps notes and chosen addresses over a restart', async () => {
+  const dir = scratchDirectory('promises')
+  const put = (object: KubeObject) => writeFileSync(join(dir, `${object.metadata.name}.json`), JSON.stringify(object))
+  const open = () => openDirectory(dir, { namespace, log, role: 'controller' })
+  for (const object of [KEEPING, service('first'), service('web')]) put(object)
+  await run(open())
+  put(reservation('door', { pool: 'p' }))
+  await run(open())
+  for (const name of ['first', 'web']) rmSync(join(dir, `${name}.json`))
+  rmSync(join(dir, '.status/addressreservations/metallb-system.service.shop.first.json'))
+  put(service('a'))
+  put(service('b'))
+  assert.deepEqual(await run(open()), { a: '192.0.2.1', b: '192.0.2.4' })
+  put(service('web'))
+  assert.equal((await run(open()))['web'], '192.0.2.2')
+  put(pool('p', ['192.0.2.1-192.0.2.9']))
+  await run(open())
+  assert.deepEqual(readdirSync(join(dir, '.status/addressreservations')), ['metallb-system.door.json'])
+})
+
+const JUDGED: readonly (readonly [KubeObject, RegExp])[] = [
+  [reservation('a', { pool: 'p' }), /^$/],
+  [reservation('a', { addresses: ['192.0.2.1/32'] }), /^refused: .*"192.0.2.1\/32" is no IP address/],
+  [reservation('a', { addresses: ['192.0.2.1', '192.0.2.2'] }), /^refused: .*of the same family/],
+  [reservation('a', {}), /^refused: .*set spec.addresses or spec.pool/],
+  [reservation('a', { pool: 'p', service: 'web' }), /^refused: .*write NAMESPACE\/NAME/],
+  [reservation('a', { pool: 'p', service: 'a/b', takeFrom: 'a/c' }), /^refused: .*a move needs spec.addresses/],
+  [reservation('service.a', { pool: 'p' }), /^refused: .*are those of the controller/],
+  [reservation('a', { pool: 'p' }, 'shop'), /^refused: .*only counts in metallb-system/],
+  [reservation('a', { pool: 'q' }), /^AddressReservation.*there is no pool "q"/],
+  [reservation('a', { addresses: ['203.0.113.1'] }), /^AddressReservation.*no pool hands out 203.0.113.1/],
+  [reservation('a', { addresses: ['192.0.2.9'] }), /^AddressReservation.*192.0.2.9 is in AddressReservation door, too/],
+]
+
+test('the webhook refuses a reservation that is wrong by itself, and warns of one that does not fit the others', async () => {
+  const api = new MemoryObjects({ versioned: true })
+  api.apply(KEEPING, reservation('door', { addresses: ['192.0.2.9'] }))
+  await run(api.open(), ({ view }) => {
+    for (const [object, expected] of JUDGED) {
+      const { refusal, warnings } = judgeReservation(object, view)
+      assert.match(refusal ? `refused: ${refusal.message}` : warnings.join(), expected)
+    }
+  })
+})
