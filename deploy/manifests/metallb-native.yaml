@@ -2996,6 +2996,16 @@ webhooks:
         operations: [DELETE]
         resources: [bfdprofiles, bgpadvertisements, ipaddresspools, l2advertisements]
         scope: Namespaced
+      - apiGroups: [ipam.metallb.io]
+        apiVersions: [v1alpha1]
+        operations: [CREATE, UPDATE]
+        resources: [addressreservations]
+        scope: Namespaced
+    matchConditions:
+      - name: not-what-the-controller-writes
+        expression: >-
+          request.kind.kind != 'AddressReservation' ||
+          has(object.spec) && (oldObject == null || !has(oldObject.spec) || object.spec != oldObject.spec)
   # Never refuses a Service. The API server only calls it for keys that look like ours and have no effect, and passes its
   # warning on to the user.
   - name: servicewarningwebhook.metallb.io

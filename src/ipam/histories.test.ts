@@ -243,14 +243,15 @@ test('property: a restart, with the Services in any order, changes nothing at al
   )
 })
 
-type Turn = Readonly<{ before: ReadonlyMap<string, Service>; changed: readonly Service[]; cluster: Cluster }>
+type Turn = Readonly<{ before: ReadonlyMap<string, Service>; changed: readonly Service[]; cluster: Cluster; last: ReadonlyMap<string, readonly string[]> }>
 
 /** Any history, and then several Services that change in one turn. */
 function turnOf(history: Parameters<typeof play>[0], changed: readonly Service[]): Turn {
   const cluster = play(history, () => {})
   const before = new Map(cluster.services)
+  const last = new Map(before.keys().map((key) => [key, cluster.ledger.promises.noteOf(key)?.addresses ?? []]))
   cluster.apply(...changed)
-  return { before, changed, cluster }
+  return { before, changed, cluster, last }
 }
 const together = fc.uniqueArray(aService, { minLength: 2, maxLength: 6, selector: ({ key }) => key })
 const addressesOn = (holder: Service | undefined) => holder?.ingress.map(({ ip }) => ip) ?? []
@@ -307,13 +308,13 @@ test('property: who does not change while no controller leads keeps all addresse
   )
 })
 
-/** The address that a Service got in this turn and could do without, because it prefers two families and has one. */
-function secondOf(holder: Service, { before, cluster: { ledger } }: Turn): string | undefined {
+/** The address that a Service got in this turn and could do without, because it prefers two families and has one. Its last ones are its own. */
+function secondOf(holder: Service, { before, last, cluster: { ledger } }: Turn): string | undefined {
   const { ips = [] } = ledger.leaseOf(holder.key) ?? {}
   const { wanted } = requestOf(holder)
   const isFree = wanted.ok && wanted.ips.length === 0
   if (ips.length < 2 || holder.ipFamilyPolicy !== 'PreferDualStack' || !isFree) return undefined
-  const held = addressesOn(before.get(holder.key))
+  const held = [...addressesOn(before.get(holder.key)), ...(last.get(holder.key) ?? [])]
   const primary = holder.ipFamilies[0] ?? 'ipv4'
   const first = ips.find((ip) => held.includes(ip)) ?? ips.find((ip) => parseIp(ip)?.family === primary)
   return ips.find((ip) => ip !== first && !held.includes(ip))

@@ -31,17 +31,20 @@ export function bound(ledger: Ledger, request: Request): Request {
   if (!reservation) {
     if (name === '') return request
     const message = `there is no AddressReservation ${quote(name)}; correct the annotation ${BINDS}, or ask an administrator to create it`
-    return { ...request, wanted: { ok: false, refusal: { code: 'unknownReservation', message } } }
+    return { ...request, wanted: no('unknownReservation', message) }
   }
   const wanted = wantedOf(ledger, request, reservation)
   const isPart = wanted.ok && stack === 'dual' && service.ipFamilyPolicy === 'PreferDualStack'
   return { ...request, reservation, wanted, stack: isPart ? stackOf(wanted.ips.map(({ family }) => family)) : stack }
 }
 
+function no(code: Refusal['code'], message: string): Wanted {
+  return { ok: false, refusal: { code, message } }
+}
+
 function wantedOf(ledger: Ledger, request: Request, reservation: Reservation): Wanted {
   const { service, stack, wanted: own } = request
   const { name, addresses, takeFrom } = reservation
-  const no = (code: Refusal['code'], message: string): Wanted => ({ ok: false, refusal: { code, message } })
   const isHolder = addressesOf(service).some((address) => addresses.includes(address))
   const foreign = isHolder && service.key === takeFrom ? null : whyNotFor(ledger, request, reservation)
   if (foreign !== null) return no('addressReserved', `AddressReservation ${name} ${foreign}`)
@@ -51,7 +54,7 @@ function wantedOf(ledger: Ledger, request: Request, reservation: Reservation): W
   const families = stack === null ? [] : familiesOf(stack)
   const ips = ipsOf(reservation).filter(({ family }) => families.includes(family))
   const moved = ledger.leaseOf(takeFrom)?.ips ?? []
-  const [left] = ipsOf(reservation).filter((ip) => {
+  const left = ipsOf(reservation).find((ip) => {
     return !families.includes(ip.family) && (ips.length === 0 || moved.includes(formatIp(ip)))
   })
   if (left) {
@@ -82,7 +85,10 @@ export function ipsOf({ addresses }: Pick<Reservation, 'addresses'>): readonly I
 /** Why no Service can get the addresses of this reservation, and what to do; null: one can. */
 export function whyUnusable(ledger: Ledger, reservation: Reservation): string | null {
   const { pool, addresses } = reservation
-  return flawIn(ledger, reservation) ?? (addresses.length > 0 ? null : `pool ${pool} has no free address; add addresses to the pool`)
+  return (
+    flawIn(ledger, reservation) ??
+    (addresses.length > 0 ? null : `pool ${pool} has no free address; add addresses to the pool`)
+  )
 }
 
 /** The same, as far as it is known before addresses are chosen. */

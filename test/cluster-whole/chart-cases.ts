@@ -138,7 +138,8 @@ test('an upgrade and a rollback keep the pool and the address', async () => {
   assert.match(await helm('list'), /metallb-0\.0\.9/)
 })
 
-test('docs/guides/replace-ingress-nginx.md: the address moves there and back under traffic', () => replaceIngress(scene))
+test('docs/guides/replace-ingress-nginx.md: the address moves there and back under traffic', () =>
+  replaceIngress(scene))
 
 test('what is uninstalled leaves the pool and the address, and an installation with a guide’s values takes them up', async () => {
   await helm('uninstall', 'metallb', '--wait')

@@ -16,20 +16,27 @@ const MOST_OUTAGE_MS = 2000
 /** Another test has the address of the guide. */
 const ADDRESS = '192.168.1.245'
 
-const blocks = (language: string) => Array.from(GUIDE.matchAll(new RegExp(`^\`{3}${language}\n([^]*?)^\`{3}`, 'gm')), ([, text = '']) => text)
+const blocks = (language: string) =>
+  Array.from(GUIDE.matchAll(new RegExp(`^\`{3}${language}\n([^]*?)^\`{3}`, 'gm')), ([, text = '']) => text)
 
 /** A Service and one Pod, which says its name. */
 async function serve(scene: Scene, namespace: string, name: string): Promise<void> {
   const web = readFileSync(join(ROOT, 'lab/whole-cluster/manifests/web.yaml'), 'utf8')
-  const own = web.replaceAll('namespace: default', `namespace: ${namespace}`).replaceAll(/^ {2}name: web$/gm, `  name: ${name}`)
+  const own = web
+    .replaceAll('namespace: default', `namespace: ${namespace}`)
+    .replaceAll(/^ {2}name: web$/gm, `  name: ${name}`)
   await kubectl(scene, 'create', 'namespace', namespace)
-  await applyText(scene, own.replace('replicas: 3', 'replicas: 1') + (namespace === 'edge' ? '' : `  loadBalancerIP: ${ADDRESS}\n`))
+  await applyText(
+    scene,
+    own.replace('replicas: 3', 'replicas: 1') + (namespace === 'edge' ? '' : `  loadBalancerIP: ${ADDRESS}\n`),
+  )
 }
 
 /** The whole guide, on a cluster with the first pool. It removes its Services and reservations again. */
 export async function replaceIngress(scene: Scene): Promise<void> {
   const answerOf = async (address: string, pod: string) => {
-    const ask = async () => JSON.stringify(await scene.client.fetch(`http://${address}/`, 1000)).includes(pod) || undefined
+    const ask = async () =>
+      JSON.stringify(await scene.client.fetch(`http://${address}/`, 1000)).includes(pod) || undefined
     await until(ask, () => `${pod} is to answer at ${address}`, PATIENCE_MS)
   }
   const type = async (commands = '') => {
@@ -38,7 +45,8 @@ export async function replaceIngress(scene: Scene): Promise<void> {
     assert.equal(status, 0, `${commands}${stdout}${stderr}`)
     return stdout
   }
-  const addressOfGateway = () => kubectl(scene, '-n', 'edge', 'get', 'service', 'gateway', '-o', 'jsonpath={.status.loadBalancer.ingress[0].ip}')
+  const addressOfGateway = () =>
+    kubectl(scene, '-n', 'edge', 'get', 'service', 'gateway', '-o', 'jsonpath={.status.loadBalancer.ingress[0].ip}')
   await serve(scene, 'ingress-nginx', 'ingress-nginx-controller')
   await serve(scene, 'edge', 'gateway')
   await answerOf(ADDRESS, 'ingress-nginx-controller-')
@@ -47,7 +55,7 @@ export async function replaceIngress(scene: Scene): Promise<void> {
   const [look, attempt, preview, move, back, end, ...others] = blocks('sh')
   assert.deepEqual(others, [])
   assert.match(await type(look), new RegExp(`it has ${ADDRESS} `))
-  assert.match(await type(attempt), /gateway-/)
+  assert.match(await type(attempt?.replace('192.168.1.241', await addressOfGateway())), /gateway-/)
   // The old Service asks for the address and will wait, so simulate ends with 1.
   const previewed = await type(`${preview?.trimEnd()} || [ $? = 1 ]`)
   process.stdout.write(previewed)
@@ -55,7 +63,11 @@ export async function replaceIngress(scene: Scene): Promise<void> {
   assert.notEqual(await addressOfGateway(), ADDRESS)
   const requests = new Requests(scene.client, `http://${ADDRESS}/`)
   try {
-    for (const [commands, pod] of [[move, 'gateway-'], [back, 'ingress-nginx-controller-'], [move, 'gateway-']] as const) {
+    for (const [commands, pod] of [
+      [move, 'gateway-'],
+      [back, 'ingress-nginx-controller-'],
+      [move, 'gateway-'],
+    ] as const) {
       assert.match(await type(commands), new RegExp(`^${ADDRESS} moved from `))
       await answerOf(ADDRESS, pod)
     }
@@ -69,8 +81,23 @@ export async function replaceIngress(scene: Scene): Promise<void> {
 
   await applyText(scene, blocks('yaml').join())
   await kubectl(scene, '-n', 'edge', 'create', 'service', 'loadbalancer', 'door', '--tcp=80')
-  await kubectl(scene, '-n', 'edge', 'annotate', 'service', 'door', /`(ipam\S+): (\S+)`/.exec(GUIDE)?.slice(1).join('=') ?? '')
-  await kubectl(scene, '-n', 'edge', 'wait', 'service/door', '--for=jsonpath={.status.loadBalancer.ingress[0].ip}=192.168.1.250')
+  await kubectl(
+    scene,
+    '-n',
+    'edge',
+    'annotate',
+    'service',
+    'door',
+    /`(ipam\S+): (\S+)`/.exec(GUIDE)?.slice(1).join('=') ?? '',
+  )
+  await kubectl(
+    scene,
+    '-n',
+    'edge',
+    'wait',
+    'service/door',
+    '--for=jsonpath={.status.loadBalancer.ingress[0].ip}=192.168.1.250',
+  )
   await assert.rejects(applyText(scene, blocks('yaml').join().replace('1.250', '1.250/32')), /is no IP address/)
   await kubectl(scene, 'delete', 'services,deployments', '--all', '-n', 'edge')
   await kubectl(scene, 'delete', 'addressreservations', '--all', ...SYSTEM)

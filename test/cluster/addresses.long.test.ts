@@ -59,9 +59,14 @@ async function killLeader(): Promise<void> {
 /** Returns the exit status and all that the command prints. */
 function type(command: string): Promise<string> {
   const PATH = [BIN, dirname(server.kubectl), process.env['PATH']].join(delimiter)
-  const options = { cwd: server.directory, env: { ...process.env, PATH, KUBECONFIG: server.kubeconfig, KUBECACHEDIR: server.directory } }
+  const options = {
+    cwd: server.directory,
+    env: { ...process.env, PATH, KUBECONFIG: server.kubeconfig, KUBECACHEDIR: server.directory },
+  }
   return new Promise((resolve) => {
-    execFile('sh', ['-ec', command], options, (error, stdout, stderr) => resolve(`${error?.code ?? 0} ${stdout}${stderr}`))
+    execFile('sh', ['-ec', command], options, (error, stdout, stderr) =>
+      resolve(`${error?.code ?? 0} ${stdout}${stderr}`),
+    )
   })
 }
 
@@ -98,7 +103,10 @@ test('helm uninstall and install, and kubectl replace --force, keep the address 
     'the pool counts the kept address',
   )
   assert.match(await type('kubectl get -A ipaddresspools'), / KEPT\n.* 1\n/)
-  assert.match(await type('kubectl get -A addressreservations'), /service.default.web +\["10.7.0.1"\] +Kept +default\/web +\d+s +until 20/)
+  assert.match(
+    await type('kubectl get -A addressreservations'),
+    /service.default.web +\["10.7.0.1"\] +Kept +default\/web +\d+s +until 20/,
+  )
   assert.match(await type(install), /^0 /)
   assert.equal(await addressOf(server, 'web'), address)
   await noted('web', 'InUse')
@@ -132,16 +140,34 @@ for (const unwritten of ['old', 'new']) {
     const moving = type('kubectl metallb move default/old default/new')
     await held
     const [written, had] = unwritten === 'old' ? ['new', other] : ['old', address]
-    await observed(server.client, { path: SERVICES, name: written }, (one) => ipOf(one) !== had, `${written} is written`)
+    await observed(
+      server.client,
+      { path: SERVICES, name: written },
+      (one) => ipOf(one) !== had,
+      `${written} is written`,
+    )
     await killLeader()
     await server.client.create(service('third', { loadBalancerIP: address }))
     await server.client.create(service('fourth'))
     await lead()
     assert.match(await moving, new RegExp(`^0 ${address} moved from default/old to default/new`))
-    await observed(server.client, { path: SERVICES, name: 'old' }, (one) => ipOf(one) === other, 'old has the other address')
-    await observed(server.client, { path: SERVICES, name: 'third' }, (one) => conditionOf(one) === 'False addressReserved', 'third is refused')
+    await observed(
+      server.client,
+      { path: SERVICES, name: 'old' },
+      (one) => ipOf(one) === other,
+      'old has the other address',
+    )
+    await observed(
+      server.client,
+      { path: SERVICES, name: 'third' },
+      (one) => conditionOf(one) === 'False addressReserved',
+      'third is refused',
+    )
     await addressOf(server, 'fourth')
-    assert.deepEqual([...(await holdings(server))].filter(([, ip]) => ip === address), [['new', address]])
+    assert.deepEqual(
+      [...(await holdings(server))].filter(([, ip]) => ip === address),
+      [['new', address]],
+    )
   })
 }
 
@@ -150,17 +176,26 @@ test('a move that is refused changes nothing; a bound address and that of a dele
   await server.client.create(reservation('door', { pool: 'a', namespaces: ['default'] }))
   const door = await created('bound', {}, { 'ipam.metallb.io/reservation': 'door' })
   const [plain] = [await created('plain'), await created('fixed', { loadBalancerIP: '10.7.7.7' })]
-  const before = await holdings(server)
+  const held = await holdings(server)
   for (const from of ['bound', 'plain'])
-    assert.match(await type(`kubectl metallb move default/${from} default/fixed`), /^1 nothing has moved: default\/fixed cannot .* remove that request\n$/)
+    assert.match(
+      await type(`kubectl metallb move default/${from} default/fixed`),
+      /^1 nothing has moved: default\/fixed cannot .* remove that request\n$/,
+    )
   assert.match(await type('kubectl metallb move default/plain default/nobody'), /^2 .*"nobody" not found/)
-  assert.match(await type('kubectl metallb move default/nobody default/plain'), /^2 .*has no address, and none is kept for it/)
+  assert.match(
+    await type('kubectl metallb move default/nobody default/plain'),
+    /^2 .*has no address, and none is kept for it/,
+  )
   assert.match(await type('kubectl metallb move plain fixed'), /^2 .*Write: NAMESPACE\/NAME/)
-  assert.deepEqual(await holdings(server), before)
+  assert.deepEqual(await holdings(server), held)
   assert.doesNotMatch(await type('kubectl get -A addressreservations -o yaml'), /moved|takeFrom: \w/)
 
   await created('next')
-  assert.match(await type('kubectl metallb move default/bound default/next'), /^0 .* AddressReservation door holds it there/)
+  assert.match(
+    await type('kubectl metallb move default/bound default/next'),
+    /^0 .* AddressReservation door holds it there/,
+  )
   assert.equal(await addressOf(server, 'next'), door)
   await created('heir')
   await server.client.delete(service('plain'))
@@ -176,7 +211,9 @@ test('without the CRD, the leader keeps addresses in memory, and says so once', 
   await observed(server.client, { path, name }, (crd) => crd === undefined, 'the definition is gone')
   await lead()
   const address = await created('web')
-  await running[0]?.said('a restart will forget who had which address: apply the CRD addressreservations.ipam.metallb.io')
+  await running[0]?.said(
+    'a restart will forget who had which address: apply the CRD addressreservations.ipam.metallb.io',
+  )
   await server.client.delete(service('web'))
   assert.notEqual(await created('greedy'), address)
   assert.equal(await created('web'), address)
@@ -186,20 +223,33 @@ test('without the CRD, the leader keeps addresses in memory, and says so once', 
 test('1,000 reservations cost the controller at most 4 MB of heap', async (context) => {
   setFlagsFromString('--expose-gc')
   const collect: () => void = runInNewContext('gc')
-  const { api, namespace: home } = await openApi('controller', { kubeconfig: server.kubeconfigFor('controller'), namespace: 'metallb-system' })
+  const { api, namespace: home } = await openApi('controller', {
+    kubeconfig: server.kubeconfigFor('controller'),
+    namespace: 'metallb-system',
+  })
   const common = { api, clock, log: createLog('none'), versions: new Versions(), random: Math.random, namespace: home }
-  const source = openSource({ ...common, wanted: [IP_ADDRESS_POOLS, ADDRESS_RESERVATIONS].map((resource) => ({ resource, namespace: home })) })
+  const source = openSource({
+    ...common,
+    wanted: [IP_ADDRESS_POOLS, ADDRESS_RESERVATIONS].map((resource) => ({ resource, namespace: home })),
+  })
   const sink = openSink({ ...common, component: 'controller', mayWrite: () => true, owner: () => null })
   const controller = new Controller({ ...common, source, sink, classes: [], fillDefaults: false })
   context.after(() => controller.stop().then(() => api.close()))
   await controller.start()
   const heapWith = async (from: number, count: number) => {
     for (let at = from; at < count; at += 10) {
-      const some = Array.from({ length: 10 }, (_, one) => reservation(`reservation-${at + one}`, { pool: 'a', namespaces: [`team-${at + one}`] }))
+      const some = Array.from({ length: 10 }, (_, one) =>
+        reservation(`reservation-${at + one}`, { pool: 'a', namespaces: [`team-${at + one}`] }),
+      )
       await Promise.all(some.map((one) => server.client.create(one)))
     }
-    const ready = () => [...controller.view.promises.reservations.values()].filter(({ status }) => status['state'] === 'Reserved').length
-    await until(() => ready() === count || undefined, () => `${ready()} of ${count} are reserved`, 120_000)
+    const ready = () =>
+      [...controller.view.promises.reservations.values()].filter(({ status }) => status['state'] === 'Reserved').length
+    await until(
+      () => ready() === count || undefined,
+      () => `${ready()} of ${count} are reserved`,
+      120_000,
+    )
     await controller.settled()
     collect()
     return process.memoryUsage().heapUsed

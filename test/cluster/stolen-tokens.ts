@@ -41,7 +41,12 @@ const secret = (name: string, type: string, metadata: object = {}): object => {
 }
 const community = { apiVersion: 'metallb.io/v1beta1', kind: 'Community', metadata: { name: 'x' }, spec: {} }
 const reservation = (name: string, sections: object) => {
-  return { apiVersion: 'ipam.metallb.io/v1alpha1', kind: 'AddressReservation', metadata: { name, namespace: 'metallb-system' }, ...sections }
+  return {
+    apiVersion: 'ipam.metallb.io/v1alpha1',
+    kind: 'AddressReservation',
+    metadata: { name, namespace: 'metallb-system' },
+    ...sections,
+  }
 }
 const DOOR = { spec: { addresses: ['192.0.2.7'] } }
 const RELEASE = { labels: { owner: 'helm', name: 'metallb', status: 'deployed', version: '99' } }

@@ -112,7 +112,13 @@ function expectStart(flags: ControllerFlags, { isInCluster, readiness }: DaemonB
 async function openWebhooks(
   flags: ControllerFlags,
   { api, namespace }: ControllerEnvironment,
-  { log, readiness, losses, reservation, occupied }: DaemonBase & Required<Pick<WebhooksOptions, 'losses' | 'reservation' | 'occupied'>>,
+  {
+    log,
+    readiness,
+    losses,
+    reservation,
+    occupied,
+  }: DaemonBase & Required<Pick<WebhooksOptions, 'losses' | 'reservation' | 'occupied'>>,
 ): Promise<Webhooks | null> {
   if (!api || flags['webhook-mode'] === 'disabled') return null
   const { startWebhooks, WEBHOOK_PORT } = await import('./webhooks/webhooks.ts')

@@ -19,7 +19,12 @@ const [namespace, log] = ['metallb-system', createLog('none')]
 const KEEPING = pool('p', ['192.0.2.1-192.0.2.9'], { keepFor: '1h' })
 const metadata = (name: string, where: string) => ({ name, namespace: where, labels: {}, annotations: {} })
 const service = (name: string): KubeObject => {
-  return { apiVersion: 'v1', kind: 'Service', metadata: metadata(name, 'shop'), spec: { type: 'LoadBalancer', ports: [{ port: 80 }] } }
+  return {
+    apiVersion: 'v1',
+    kind: 'Service',
+    metadata: metadata(name, 'shop'),
+    spec: { type: 'LoadBalancer', ports: [{ port: 80 }] },
+  }
 }
 const reservation = (name: string, spec: object, where = namespace): KubeObject => {
   return { apiVersion: 'ipam.metallb.io/v1alpha1', kind: 'AddressReservation', metadata: metadata(name, where), spec }
@@ -27,14 +32,24 @@ const reservation = (name: string, spec: object, where = namespace): KubeObject 
 
 /** Runs a controller, lets it settle after each step, and returns what the Services hold. */
 async function run(client: ObjectSource & ObjectSink, ...steps: readonly ((controller: Controller) => unknown)[]) {
-  const controller = new Controller({ source: client, sink: client, log, clock: systemClock, namespace, classes: [], fillDefaults: true })
+  const controller = new Controller({
+    source: client,
+    sink: client,
+    log,
+    clock: systemClock,
+    namespace,
+    classes: [],
+    fillDefaults: true,
+  })
   await controller.start()
   for (const step of steps) {
     await step(controller)
     await controller.settled()
   }
   await controller.stop()
-  return Object.fromEntries(Array.from(controller.view.services.values(), (one) => [one.service.name, one.held.ips.join()]))
+  return Object.fromEntries(
+    Array.from(controller.view.services.values(), (one) => [one.service.name, one.held.ips.join()]),
+  )
 }
 
 const statusOf = (api: MemoryObjects, key: string) => fieldsOf(api.objects.get(key)?.['status'])
@@ -47,7 +62,10 @@ test('a Service that is deleted while no controller runs gets its address back, 
   api.delete('Service', 'shop', 'web')
   api.apply(service('other'))
   assert.deepEqual(await run(api.open()), { other: '192.0.2.2' })
-  assert.deepEqual([statusOf(api, NOTE)['state'], statusOf(api, 'IPAddressPool/metallb-system/p')['kept']], ['Kept', '1'])
+  assert.deepEqual(
+    [statusOf(api, NOTE)['state'], statusOf(api, 'IPAddressPool/metallb-system/p')['kept']],
+    ['Kept', '1'],
+  )
   api.apply(service('web'))
   assert.deepEqual(await run(api.open()), { other: '192.0.2.2', web: '192.0.2.1' })
   const written = api.statusWrites.length
@@ -69,7 +87,11 @@ test('who deletes the note frees the address', async () => {
 
 test('a pool comes back under another name and another leader; only meanwhile are there notes', async () => {
   const api = new MemoryObjects({ versioned: true })
-  const notes = () => api.objects.values().filter(({ kind, metadata: { name } }) => isNote({ kind, name })).toArray().length
+  const notes = () =>
+    api.objects
+      .values()
+      .filter(({ kind, metadata: { name } }) => isNote({ kind, name }))
+      .toArray().length
   api.apply(pool('old', ['192.0.2.1-192.0.2.9']))
   const before = await run(api.open(), ...['e', 'd', 'c', 'b', 'a'].map((name) => () => api.apply(service(name))))
   assert.equal(notes(), 0)

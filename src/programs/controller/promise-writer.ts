@@ -5,6 +5,7 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import type { Allocator } from '../../ipam/allocator.ts'
+import { warning } from '../../ipam/review.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import { isNote, type ObjectSink, RESERVATION } from '../../lib/object.ts'
@@ -136,9 +137,7 @@ export class PromiseWriter {
     const [object, { uid }, { message }] = [{ kind: RESERVATION, namespace, name }, stored, state]
     this.#writer.event({
       object,
-      type: 'Warning',
-      reason: 'reservationRefused',
-      message,
+      ...warning('reservationRefused', message),
       ...(uid === undefined ? {} : { uid }),
     })
     log.warn(message, { event: 'reservationRefused', object: `${RESERVATION}/${namespace}/${name}` })

@@ -68,7 +68,9 @@ export function collectProblems(
   const subject: Subject = { draft, objects, services, others, networks, taken, unusable }
   const warnings = RULES.flatMap((rule) => [...rule(subject)])
   const ofConfiguration = draft.problems.filter((problem) => !isFollowOn(problem, subject))
-  const reservations = objects.flatMap((one) => (one.kind === RESERVATION ? reservationProblems(one, options.namespace) : []))
+  const reservations = objects.flatMap((one) =>
+    one.kind === RESERVATION ? reservationProblems(one, options.namespace) : [],
+  )
   const found = [...ofConfiguration, ...reservations, ...parsed.problems, ...globalServices.problems, ...warnings]
   // Object by object, because finding a place reads the document again, and remembers only the last one.
   const byObject = Map.groupBy(shortened(found.map(softened)), ({ object }) => keyOfRef(object))

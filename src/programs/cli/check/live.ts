@@ -3,7 +3,15 @@
 
 import { warning } from '../../../advice/warnings/subject.ts'
 import { hasCode } from '../../../kube/api.ts'
-import { ADDRESS_RESERVATIONS, CONFIGURATION, NAMESPACES, NODES, SECRETS, SERVICE_CIDRS, SERVICES } from '../../../kube/resource.ts'
+import {
+  ADDRESS_RESERVATIONS,
+  CONFIGURATION,
+  NAMESPACES,
+  NODES,
+  SECRETS,
+  SERVICE_CIDRS,
+  SERVICES,
+} from '../../../kube/resource.ts'
 import { type KubeObject, keyOfObject, keyOfRef } from '../../../lib/object.ts'
 import type { Problem } from '../../../lib/problem.ts'
 import type { ManifestObjects } from '../../../manifests/objects.ts'
@@ -19,13 +27,15 @@ export type LiveObjects = Readonly<{ objects: readonly KubeObject[]; namespace: 
 /** Reads what the rules need, with the kubeconfig or else the own Pod's credentials. Throws Fault. */
 export async function readCluster(flags: Readonly<{ kubeconfig: string; namespace: string }>): Promise<LiveObjects> {
   const { api, namespace } = await openApi('controller', flags)
-  const lists = [SERVICES, NODES, NAMESPACES, SERVICE_CIDRS, SECRETS, ADDRESS_RESERVATIONS, ...CONFIGURATION].map(async (resource) => {
-    return await listLive(askFor(api), resource, resource === SERVICES ? '' : namespace).catch((thrown: unknown) => {
-      // Before Kubernetes 1.33, and with MetalLB's definitions.
-      if ((resource === SERVICE_CIDRS || resource === ADDRESS_RESERVATIONS) && hasCode(thrown, 'notFound')) return []
-      throw thrown
-    })
-  })
+  const lists = [SERVICES, NODES, NAMESPACES, SERVICE_CIDRS, SECRETS, ADDRESS_RESERVATIONS, ...CONFIGURATION].map(
+    async (resource) => {
+      return await listLive(askFor(api), resource, resource === SERVICES ? '' : namespace).catch((thrown: unknown) => {
+        // Before Kubernetes 1.33, and with MetalLB's definitions.
+        if ((resource === SERVICE_CIDRS || resource === ADDRESS_RESERVATIONS) && hasCode(thrown, 'notFound')) return []
+        throw thrown
+      })
+    },
+  )
   const objects = (await Promise.all(lists).finally(() => api.close())).flat().flatMap((object) => {
     const structure = validateStructure(object)
     return structure.ok ? structure.object : []

@@ -4,8 +4,8 @@
  * ledger, so a refusal there does not end when addresses become free.
  */
 
-import { metallbObjects, type Subject, warning } from '../../../advice/warnings/subject.ts'
 import { bookReservations } from '../../../advice/warnings/reservations.ts'
+import { metallbObjects, type Subject, warning } from '../../../advice/warnings/subject.ts'
 import { addressesOf } from '../../../ipam/address-lists.ts'
 import { converge } from '../../../ipam/converge.ts'
 import { Ledger } from '../../../ipam/ledger.ts'
