@@ -243,7 +243,12 @@ test('property: a restart, with the Services in any order, changes nothing at al
   )
 })
 
-type Turn = Readonly<{ before: ReadonlyMap<string, Service>; changed: readonly Service[]; cluster: Cluster; last: ReadonlyMap<string, readonly string[]> }>
+type Turn = Readonly<{
+  before: ReadonlyMap<string, Service>
+  changed: readonly Service[]
+  cluster: Cluster
+  last: ReadonlyMap<string, readonly string[]>
+}>
 
 /** Any history, and then several Services that change in one turn. */
 function turnOf(history: Parameters<typeof play>[0], changed: readonly Service[]): Turn {

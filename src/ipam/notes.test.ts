@@ -104,11 +104,11 @@ test('kept: in a full pool, the Service that comes back is served before a newco
   assert.equal(addressOf(cluster, 'shop/web'), '192.0.2.1')
 })
 
-  const sharer = (key: string, port: string, sharing = 'dns') =>
-    service(key, {
-      ...ports(port),
-      ...asks({ 'allow-shared-ip': sharing, ...(key.startsWith('bank') && { loadBalancerIPs: '192.0.2.1' }) }),
-    })
+const sharer = (key: string, port: string, sharing = 'dns') =>
+  service(key, {
+    ...ports(port),
+    ...asks({ 'allow-shared-ip': sharing, ...(key.startsWith('bank') && { loadBalancerIPs: '192.0.2.1' }) }),
+  })
 
 test('kept: a shared address is kept with its ports and its sharing key', () => {
   const cluster = new Cluster([keeping()], [sharer('shop/tcp', 'TCP/53'), sharer('shop/udp', 'UDP/53')])

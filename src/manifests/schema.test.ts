@@ -147,7 +147,7 @@ const SENTENCES: [name: string, checked: () => Structure, expected: string[][]][
       [
         'error',
         'spec',
-        'this is missing, expected a map with the fields addresses, allowExternalIPs, announceClasses, autoAssign, avoidBuggyIPs, serviceAllocation; add it',
+        'this is missing, expected a map with the fields addresses, allowExternalIPs, announceClasses, autoAssign, avoidBuggyIPs, keepFor, serviceAllocation; add it',
       ],
     ],
   ],
