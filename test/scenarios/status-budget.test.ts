@@ -5,13 +5,14 @@ import { test } from 'node:test'
 import { createLog } from '../../src/lib/log.ts'
 import type { Service } from '../../src/model/service.ts'
 import { planBgp } from '../../src/plan/bgp.ts'
+import { planL2 } from '../../src/plan/l2.ts'
 import { reportsBgp } from '../../src/plan/reporter.ts'
 import type { World } from '../../src/plan/world.ts'
-import { WRITES_PER_SECOND } from '../../src/programs/daemon/status-budget.ts'
+import { WRITES_PER_SECOND, writesPerSecond } from '../../src/programs/daemon/status-budget.ts'
 import { Reports } from '../../src/programs/speaker/status/reports.ts'
 import { Sampling } from '../../src/programs/speaker/status/sampling.ts'
 import { BGP_STATUS, bgpAnswerOf } from '../../src/programs/speaker/status/status-forms.ts'
-import { bgpAd, node, peer, ready, service, world } from '../plan/sample-world.ts'
+import { bgpAd, l2Ad, node, peer, ready, service, world } from '../plan/sample-world.ts'
 import { SimClock } from '../sim/clock.ts'
 import { StatusStore } from '../sim/status-store.ts'
 import { SimLinks } from '../sim/wire.ts'
@@ -54,6 +55,7 @@ class Cluster {
         links: new SimLinks([]),
         excludeInterfaces: [],
         ring: () => this.world.speakers,
+        nodes: () => this.world.model.nodes.size,
         reportsBgp: (key) => this.#reports(name, key),
         whySilent: () => null,
         otherSender: () => null,
@@ -104,7 +106,10 @@ class Cluster {
   #plan(name: string, { observer }: Reports): void {
     for (const { asked, endpoints } of this.#services) {
       const bgp = planBgp(asked, endpoints, { world: this.world, node: name })
-      observer.planned({ key: asked.key, uid: '', l2: null, bgp, gate: null })
+      const l2 = this.world.model.l2ByPool.get('a')?.length
+        ? planL2(asked, endpoints, { world: this.world, node: name })
+        : null
+      observer.planned({ key: asked.key, uid: '', l2, bgp, gate: null })
     }
   }
 
@@ -160,6 +165,21 @@ test('a small cluster has an object for each Service and node, as MetalLB does',
   assert.equal(cluster.store.events - before, 100)
   await cluster.stop()
 })
+
+for (const nodes of [3, 10]) {
+  test(`${nodes} nodes have written the status objects and events of 2,000 new Services after 15 s`, async () => {
+    const plan = clusterOf(nodes, 2000)
+    const cluster = new Cluster(plan)
+    await cluster.start(...plan.names)
+    await cluster.pass(MINUTES_MS)
+    cluster.changes(world({ nodes: plan.names.map((name) => node(name)), l2: [l2Ad(plan.names)] }))
+    await cluster.pass(15_000)
+    assert.equal(cluster.store.of('ServiceL2Status').filter(({ hasStatus }) => hasStatus).length, 2000)
+    assert.equal(await cluster.pass(MINUTES_MS), 0)
+    assert.ok(cluster.store.mostInSecond <= writesPerSecond(nodes), `${cluster.store.mostInSecond} in a second`)
+    await cluster.stop()
+  })
+}
 
 test('of three hundred nodes one is drained: it says so at once, though it has a turn to write every 4 s', async () => {
   const plan = clusterOf(300, 3000)

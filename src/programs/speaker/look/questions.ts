@@ -51,7 +51,7 @@ export class Questions {
   constructor(options: QuestionsOptions) {
     const { node, ring, links, clock } = options
     this.#options = options
-    this.#pace = new Pace(clock, { node, ring, perSecond: QUESTIONS_PER_SECOND })
+    this.#pace = new Pace(clock, { node, ring, perSecond: () => QUESTIONS_PER_SECOND })
     links.onChange(() => this.#forgetLinks())
   }
 

@@ -6,8 +6,8 @@ export type PaceOptions = Readonly<{
   node: string
   /** Nodes with a live speaker, which share the rate. */
   ring(): ReadonlySet<string>
-  /** Turns of all speakers together; without it, those for writes. */
-  perSecond?: number
+  /** Turns of all speakers together; without it, the writes of a large cluster. */
+  perSecond?(): number
   /** Resolves when the receiver can be reached. Without it, it always can. */
   reachable?(): Promise<void>
   /** Resolves when nothing more urgent is left to do. Without it, nothing is. */
@@ -21,7 +21,7 @@ const PATIENCE_MS = 5000
  * Limits how often the speakers of a cluster write, all together, and lets more urgent work go first for up to 5 s.
  * Callers get their turns in the order of their arrival.
  *
- * The speakers take turns without a word: each one may write in the slot of 12.5 ms that belongs to its place in the
+ * The speakers take turns without a word: each one may write in the slot that belongs to its place in the
  * sorted list of the ring, again and again. Wrong clocks, and rings that differ for a moment, make two write at the same
  * time, but neither writes more often.
  */
@@ -48,8 +48,8 @@ export class Pace {
   }
 
   async #slot(afterMs: number): Promise<void> {
-    const { node, ring, perSecond = WRITES_PER_SECOND } = this.#options
-    const slotMs = 1000 / perSecond
+    const { node, ring, perSecond } = this.#options
+    const slotMs = 1000 / (perSecond?.() ?? WRITES_PER_SECOND)
     const nodes = ring()
     let place = 0
     for (const name of nodes) if (name < node) place++

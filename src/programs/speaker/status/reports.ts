@@ -27,6 +27,7 @@ import type { EventWrite, ObjectSource } from '../../../lib/object.ts'
 import type { Problem } from '../../../lib/problem.ts'
 import type { Surrounding } from '../../../model/network.ts'
 import { namesOf } from '../../../model/wording.ts'
+import { writesPerSecond } from '../../daemon/status-budget.ts'
 import { Writer } from '../../daemon/writer.ts'
 import type { SpeakerObserver } from '../planned.ts'
 import type { PeerReadings } from '../routers/peers-readings.ts'
@@ -54,6 +55,8 @@ export type ReportsOptions = Readonly<{
   excludeInterfaces: readonly NamePattern[]
   /** Nodes with a live speaker. They share the rate of writes. */
   ring(): ReadonlySet<string>
+  /** The number of Nodes, which decides that rate: a speaker that is cut off has a small ring in a large cluster. */
+  nodes(): number
   /** Whether this node is the one that reports that the Service (`namespace/name`) is announced by BGP. */
   reportsBgp(service: string): boolean
   /** Another node that certainly sends the routes of the Service to a router; null if none is known. */
@@ -93,7 +96,8 @@ export class Reports {
 
   constructor(options: ReportsOptions) {
     const { api, namespace, node, ring, reportsBgp, reachable, decided, clock, log } = options
-    const pace = new Pace(clock, { node, ring, reachable, free: decided })
+    const perSecond = () => writesPerSecond(options.nodes())
+    const pace = new Pace(clock, { node, ring, perSecond, reachable, free: decided })
     this.#node = node
     const versions = new Versions()
     const owner = () => this.#owner
