@@ -85,7 +85,7 @@ class Client implements KubeApi {
     let response: IncomingMessage | null = null
     try {
       response = await this.#accepted(request, call)
-      call.pause()
+      response.socket.setTimeout(0) // the agent's timer for idle connections would start again with each chunk
       request.onOpen?.()
       call.resume()
       for await (const chunk of response) {
@@ -195,6 +195,8 @@ class Limit {
   readonly #request: KubeRequest
   readonly #timeoutMs: number
   #timer: NodeJS.Timeout | null = null
+  /** Since when the server is silent. */
+  #sinceMs = 0
   #sent: ClientRequest | null = null
   #fault: KubeFault | null = null
 
@@ -222,18 +224,25 @@ class Limit {
     socket.once('connect', end).once('close', end)
   }
 
-  /** Stops the timer while the consumer processes data. */
+  /** No time passes while the consumer processes data. */
   pause(): void {
-    if (this.#timer) clearTimeout(this.#timer)
-    this.#timer = null
+    this.#sinceMs = Number.POSITIVE_INFINITY
   }
 
+  /** The time starts again. A new timer for each chunk would cost more than to parse it. */
   resume(): void {
-    this.#timer = setTimeout(() => this.#timeOut(`nothing came for ${this.#timeoutMs / 1000} s`), this.#timeoutMs)
+    this.#sinceMs = performance.now()
+    this.#timer ??= setTimeout(this.#look, this.#timeoutMs)
+  }
+
+  readonly #look = (): void => {
+    const leftMs = Math.min(this.#timeoutMs, this.#sinceMs + this.#timeoutMs - performance.now())
+    if (leftMs > 0) this.#timer = setTimeout(this.#look, Math.ceil(leftMs))
+    else this.#timeOut(`nothing came for ${this.#timeoutMs / 1000} s`)
   }
 
   end(): void {
-    this.pause()
+    if (this.#timer) clearTimeout(this.#timer)
     this.#request.signal?.removeEventListener('abort', this.#onAbort)
   }
 

@@ -12,14 +12,16 @@ import { type Clock, sleep, type Timer } from '../lib/clock.ts'
 import { Fault } from '../lib/fault.ts'
 import type { Log } from '../lib/log.ts'
 import { compareVersions, type KubeObject, type ObjectEvent } from '../lib/object.ts'
+import type { ObjectRef } from '../lib/problem.ts'
 import { textAt } from '../lib/unchecked.ts'
 import { type KubeApi, KubeFault, type KubeFaultCode } from './api.ts'
+import type { Backlog } from './backlog.ts'
 import { pauseMs } from './backoff.ts'
 import type { Knowledge } from './known.ts'
 import { listAll } from './list.ts'
 import { pathOf, type Resource } from './resource.ts'
 import type { Slices } from './slices.ts'
-import { Watch } from './watch.ts'
+import { Watch, type WatchEvent } from './watch.ts'
 
 /** A resource that a source follows. */
 export type WatchedResource = Readonly<{
@@ -34,6 +36,8 @@ export type WatchedResource = Readonly<{
   most?: number
   /** Returns what is kept of an object, and null for one that is ignored. */
   keep?(object: KubeObject): KubeObject | null
+  /** Whether this change may be delivered a second late (backlog.ts). `isKnown`: the source has delivered that object. */
+  canWait?(event: WatchEvent, isKnown: (object: ObjectRef) => boolean): boolean
 }>
 
 export type FollowerOptions = Readonly<{
@@ -41,6 +45,8 @@ export type FollowerOptions = Readonly<{
   wanted: WatchedResource
   known: Knowledge
   slices: Slices
+  backlog: Backlog
+  isKnown(object: ObjectRef): boolean
   log: Log
   clock: Clock
   random(): number
@@ -183,12 +189,13 @@ export class Follower {
   }
 
   async #tellAll(objects: readonly KubeObject[]): Promise<void> {
-    const { known, slices } = this.#options
+    const { known, slices, backlog } = this.#options
     const events: ObjectEvent[] = []
     for (const event of known.replace(objects)) {
       if (event) events.push(event)
       if (slices.isOver) await slices.nextTurn()
     }
+    backlog.release()
     this.#tell(events)
   }
 
@@ -215,7 +222,7 @@ export class Follower {
   }
 
   async #watch(position: string): Promise<void> {
-    const { api, known, slices, clock, random } = this.#options
+    const { api, wanted, known, slices, backlog, isKnown, clock, random } = this.#options
     this.#interrupt = new AbortController()
     let openedAtMs: number | null = null
     let isSteady = false
@@ -223,6 +230,7 @@ export class Follower {
       {
         api,
         slices,
+        backlog,
         signal: this.#interrupt.signal,
         path: this.#path,
         query: this.#query(),
@@ -230,6 +238,7 @@ export class Follower {
         hasBookmarks: this.#hasBookmarks,
         random: random(),
         take: (object) => this.#take(object),
+        canWait: (event) => this.#refreshing.length === 0 && (wanted.canWait?.(event, isKnown) ?? false),
         onOpen: () => {
           openedAtMs = clock.monotonicMs()
           this.#comesUp()

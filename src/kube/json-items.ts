@@ -202,6 +202,8 @@ function endOfString(bytes: Buffer, from: number): number {
 
 /** Throws Fault if the text is nested too deep: functions that call themselves for each level would exhaust the stack. */
 function checkDepth(text: Buffer): void {
+  // Most texts have too few brackets for that, and a native search is faster than a look at each byte.
+  if (text.toString('latin1').replaceAll(/[^[{]+/g, '').length <= MAX_DEPTH) return
   let depth = 0
   for (let at = 0; at < text.length; at++) {
     const byte = text[at]

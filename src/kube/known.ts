@@ -35,6 +35,11 @@ export class ObjectCache implements Knowledge {
     this.#most = most
   }
 
+  /** Whether the object with this key was reported, and not its end. */
+  has(key: string): boolean {
+    return this.#told.has(key)
+  }
+
   trim(object: unknown): KubeObject | null {
     return this.#trimmer.trim(object)
   }

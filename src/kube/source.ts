@@ -3,10 +3,11 @@
 import assert from 'node:assert/strict'
 import type { Clock } from '../lib/clock.ts'
 import type { Log } from '../lib/log.ts'
-import type { ObjectEvent, ObjectListener, ObjectSource } from '../lib/object.ts'
-import type { Problem } from '../lib/problem.ts'
+import { keyOfRef, type ObjectEvent, type ObjectListener, type ObjectSource } from '../lib/object.ts'
+import type { ObjectRef, Problem } from '../lib/problem.ts'
 import { supervise } from '../lib/supervise.ts'
 import type { KubeApi } from './api.ts'
+import { Backlog } from './backlog.ts'
 import { Follower, type WatchedResource } from './follower.ts'
 import { ObjectCache } from './known.ts'
 import { Slices } from './slices.ts'
@@ -57,16 +58,24 @@ class Source implements KubeSource {
 
   constructor(options: SourceOptions) {
     const { api, wanted, versions, log, clock, random } = options
-    const slices = new Slices()
+    const [slices, backlog] = [new Slices(), new Backlog(clock)]
+    const parts = wanted.map((each) => ({
+      each,
+      known: new ObjectCache(versions, new Trimmer(each.resource), each.most),
+    }))
+    const isKnown = (object: ObjectRef): boolean =>
+      parts.some(({ each, known }) => each.resource.kind === object.kind && known.has(keyOfRef(object)))
     this.#options = options
     this.#connection = { up: false, sinceMs: clock.wallMs() }
-    this.#followers = wanted.map(
-      (each, index) =>
+    this.#followers = parts.map(
+      ({ each, known }, index) =>
         new Follower({
           api,
           wanted: each,
-          known: new ObjectCache(versions, new Trimmer(each.resource), each.most),
+          known,
           slices,
+          backlog,
+          isKnown,
           log,
           clock,
           random,

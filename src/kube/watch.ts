@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { KubeObject, ObjectEvent } from '../lib/object.ts'
-import { fieldAt } from '../lib/unchecked.ts'
+import { fieldAt, textAt } from '../lib/unchecked.ts'
 import { errorEventOf } from './answer.ts'
 import type { KubeApi, KubeRequest } from './api.ts'
+import type { Backlog } from './backlog.ts'
 import { LineScanner, parseItem } from './json-items.ts'
 import type { Knowledge } from './known.ts'
 import { named } from './list.ts'
@@ -18,10 +19,15 @@ const GRACE_MS = 30_000
  * out the first one (seen with 1.34), so two may be missed.
  */
 const SILENCE_MS = 150_000
+const CHANGES: ReadonlySet<string> = new Set(['ADDED', 'MODIFIED', 'DELETED'])
+
+/** One line of a watch, unchecked. `type`: ADDED, MODIFIED, DELETED, BOOKMARK or ERROR. */
+export type WatchEvent = Readonly<{ type: string; object: unknown }>
 
 export type WatchOptions = Readonly<{
   api: KubeApi
   slices: Slices
+  backlog: Backlog
   signal: AbortSignal
   path: string
   query: Readonly<Record<string, string>>
@@ -32,6 +38,8 @@ export type WatchOptions = Readonly<{
   random: number
   /** Returns the parts of an object that are kept; null if it does not match (any more). */
   take(object: unknown): KubeObject | null
+  /** Whether this change of an object may go to the backlog. */
+  canWait(event: WatchEvent): boolean
   onOpen(): void
   onEvents(events: readonly ObjectEvent[]): void
 }>
@@ -78,27 +86,49 @@ export class Watch {
   }
 
   async run(): Promise<void> {
-    const scanner = new LineScanner(this.#options.api.maxObjectBytes)
+    const { api, backlog } = this.#options
+    const scanner = new LineScanner(api.maxObjectBytes)
     try {
-      for await (const chunk of this.#options.api.stream(this.#request)) await this.#takeLines(scanner.feed(chunk))
+      for await (const chunk of api.stream(this.#request)) {
+        const lines = scanner.feed(chunk)
+        // Events that arrive together are cheap as they are.
+        if (lines.length > 1) await this.#takeAll(lines.values().map(parseLine))
+        else for (const event of lines.map(parseLine)) if (!this.#putOff(event)) await this.#takeAll([event])
+      }
     } catch (thrown) {
       throw named(thrown, this.#request)
+    } finally {
+      backlog.release()
     }
   }
 
+  /** Returns whether the backlog has taken the event. */
+  #putOff(line: WatchEvent): boolean {
+    const { backlog, canWait, onEvents } = this.#options
+    const deliver = (): void => {
+      const { event, version } = this.#read(line)
+      if (version !== '') this.#position = version
+      if (event) onEvents([event])
+    }
+    return CHANGES.has(line.type) && canWait(line) && backlog.add(deliver)
+  }
+
   /** Delivers the events of these lines in one batch, or in several if that takes long. */
-  async #takeLines(lines: readonly Buffer[]): Promise<void> {
-    const { slices, onEvents } = this.#options
+  async #takeAll(lines: Iterable<WatchEvent>): Promise<void> {
+    const { slices, backlog, onEvents } = this.#options
+    backlog.release()
     let batch: ObjectEvent[] = []
     let position = this.#position
     const flush = (): void => {
       this.#position = position
-      if (batch.length > 0) onEvents(batch)
+      if (batch.length === 0) return
+      backlog.release() // what other watches have put off meanwhile
+      onEvents(batch)
       batch = []
     }
     try {
       for (const line of lines) {
-        const { event, version } = this.#read(parseItem(line))
+        const { event, version } = this.#read(line)
         if (event) batch.push(event)
         if (version !== '') position = version
         if (!slices.isOver) continue
@@ -110,9 +140,7 @@ export class Watch {
     }
   }
 
-  #read(line: unknown): { event: ObjectEvent | null; version: string } {
-    const type = fieldAt(line, 'type')
-    const object = fieldAt(line, 'object')
+  #read({ type, object }: WatchEvent): { event: ObjectEvent | null; version: string } {
     if (type === 'ERROR') throw errorEventOf(this.#request, object)
     const version = fieldAt(object, 'metadata', 'resourceVersion')
     if (type === 'BOOKMARK') this.#bookmarks = true
@@ -127,4 +155,9 @@ export class Watch {
     const other = known.trim(object)
     return other && known.delete(other)
   }
+}
+
+function parseLine(bytes: Buffer): WatchEvent {
+  const line = parseItem(bytes)
+  return { type: textAt(line, 'type'), object: fieldAt(line, 'object') }
 }

@@ -7,6 +7,7 @@
  */
 import type { AnnouncedBy } from '../../advice/status-document.ts'
 import type { KubeApi } from '../../kube/api.ts'
+import { Backlog } from '../../kube/backlog.ts'
 import { Follower } from '../../kube/follower.ts'
 import type { Knowledge } from '../../kube/known.ts'
 import { BGP_SESSION_STATES, SERVICE_BGP_STATUSES, SERVICE_L2_STATUSES } from '../../kube/resource.ts'
@@ -61,6 +62,8 @@ export function watchAnnouncements(
         wanted: { ...wanted, namespace },
         known,
         slices,
+        backlog: new Backlog(clock),
+        isKnown: () => false,
         log,
         clock,
         random: Math.random,

@@ -26,6 +26,7 @@ import { LastingSource } from '../daemon/lasting-source.ts'
 import { configurationIn, type OpenApi, openApi } from '../daemon/open-api.ts'
 import { findOwnPod } from '../daemon/own-pod.ts'
 import type { SpeakerFlags } from '../flags/daemon-flags.ts'
+import { serviceCanWait, sliceCanWait } from './can-wait.ts'
 import type { OpenConnections } from './connections/open-connections.ts'
 import { reportSearch } from './connections/report.ts'
 import type { Conflicts } from './layer2/conflicts.ts'
@@ -156,6 +157,7 @@ function openReports(parts: Reported, { kube, flags, ...place }: Told): Reports 
     links,
     excludeInterfaces,
     ring: () => view.members(),
+    nodes: () => view.configuration.model?.nodes.size ?? Number.POSITIVE_INFINITY,
     reportsBgp: (service) => view.reportsBgp(service),
     otherSender: (service) => view.otherSender(service),
     whySilent: view.whySilent,
@@ -167,7 +169,7 @@ function openReports(parts: Reported, { kube, flags, ...place }: Told): Reports 
   membership?.onEvent((event) => reports.event(event))
   membership?.onChange(() => {
     reports.othersChanged()
-    reports.torn(tornFindings(flags['node-name'], membership.config.bind.port, membership.ring.members()))
+    reports.torn(tornFindings(flags['node-name'], membership.config.bind.port, membership.ring.others()))
   })
   conflicts.onEvent((event) => reports.event(event))
   parts.look.listen({
@@ -231,8 +233,8 @@ async function recall({ log, ...place }: Place & { log: Log }): Promise<string |
 function wantedIn(namespace: string): readonly WatchedResource[] {
   const slices = 'kubernetes.io/service-name,!service.kubernetes.io/headless'
   return [
-    { resource: SERVICES, fieldSelector: 'spec.type=LoadBalancer' },
-    { resource: ENDPOINT_SLICES, labelSelector: slices },
+    { resource: SERVICES, fieldSelector: 'spec.type=LoadBalancer', canWait: serviceCanWait },
+    { resource: ENDPOINT_SLICES, labelSelector: slices, canWait: sliceCanWait },
     { resource: SECRETS, namespace, fieldSelector: `metadata.name=${PASSWORDS}` },
     ...configurationIn(namespace),
   ]
