@@ -76,6 +76,7 @@ struct bfd_session {
   uint64_t interval_ns;
   uint32_t detect_mult;
   uint64_t send_at_ns; /* or BFD_NEVER */
+  uint64_t join_at_ns; /* from then on the packet may go early, if the thread is awake anyway */
   struct bfd_watch watch;
   struct bfd_share shares[2]; /* by bfd_knows_us */
   size_t packet_len;

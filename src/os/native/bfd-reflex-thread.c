@@ -182,13 +182,24 @@ static bool is_due(uint64_t at_ns, uint64_t interval_ns, uint64_t now) {
   return at_ns != BFD_NEVER && at_ns <= now + bfd_slack_ns(interval_ns);
 }
 
+/*
+ * Counted from now, so that missed packets are not sent one right after the other. Packets to routers get a random
+ * jitter (RFC 5880 §6.8.7). Sealed ones go between speakers, and use the same quarter of the interval to leave together:
+ * to wake up costs more than to send.
+ */
+static void plan_next(struct bfd_reflex *reflex, struct bfd_session *session, uint64_t now) {
+  bool joins = session->peer.seal.is_used;
+  uint64_t random = joins ? 0 : bfd_random(&reflex->random);
+  session->send_at_ns = now + bfd_turn_ns(session->interval_ns, session->detect_mult, random);
+  session->join_at_ns = joins ? now + session->interval_ns - session->interval_ns / 4 : BFD_NEVER;
+}
+
 static void send_due(struct bfd_reflex *reflex, uint64_t now) {
   for (struct bfd_session *session = reflex->sessions; session; session = session->next) {
     if (is_due(session->echo.send_at_ns, session->echo.interval_ns, now)) bfd_send_echo(reflex, session, now);
-    if (!is_due(session->send_at_ns, session->interval_ns, now)) continue;
+    if (now < session->join_at_ns && !is_due(session->send_at_ns, session->interval_ns, now)) continue;
     bfd_transmit(reflex, session, session->packet, session->packet_len);
-    /* Counted from now, so that missed packets are not sent one right after the other. */
-    session->send_at_ns = now + bfd_turn_ns(session->interval_ns, session->detect_mult, bfd_random(&reflex->random));
+    plan_next(reflex, session, now);
   }
 }
 

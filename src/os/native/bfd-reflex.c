@@ -195,7 +195,7 @@ static int place(struct bfd_reflex *reflex, struct bfd_session *session, const s
 int bfd_open_session(struct bfd_reflex *reflex, const struct bfd_peer *peer, const struct bfd_origin *origin) {
   struct bfd_session *session = calloc(1, sizeof *session);
   if (!session) return -ENOMEM;
-  *session = (struct bfd_session){.peer = *peer, .fd = -1, .send_at_ns = BFD_NEVER};
+  *session = (struct bfd_session){.peer = *peer, .fd = -1, .send_at_ns = BFD_NEVER, .join_at_ns = BFD_NEVER};
   session->watch.silent_at_ns = session->echo.watch.silent_at_ns = session->echo.send_at_ns = BFD_NEVER;
   pthread_mutex_lock(&reflex->lock);
   int result = place(reflex, session, origin);
@@ -230,6 +230,7 @@ static void apply(struct bfd_reflex *reflex, struct bfd_session *session, const 
   session->watch.detect_ns = orders->detect_ns;
   bfd_expect(&session->watch, now);
   uint64_t next = now + bfd_turn_ns(orders->interval_ns, orders->detect_mult, bfd_random(&reflex->random));
+  session->join_at_ns = BFD_NEVER;
   if (orders->packet_len == 0 || orders->interval_ns == 0)
     session->send_at_ns = BFD_NEVER;
   else if (orders->now || next < session->send_at_ns)
