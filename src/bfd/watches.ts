@@ -95,7 +95,12 @@ export class Watches {
 
   /** Whether a packet of the session came within the detection time. */
   isUp(name: string): boolean {
-    return this.#peers.get(name)?.live?.session.state === 'Up'
+    return this.stateOf(name) === 'Up'
+  }
+
+  /** Undefined: this speaker is not watched. */
+  stateOf(name: string): BfdState | undefined {
+    return this.#peers.get(name)?.live?.session.state
   }
 
   /**

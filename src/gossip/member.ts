@@ -19,7 +19,7 @@ export type Member = {
   /** The start of this state, in monotonic milliseconds. */
   sinceMs: number
   /** When it last answered a probe, by any way, in monotonic milliseconds. */
-  answeredMs?: number
+  answeredMs?: number | undefined
   /** Unset while it answers pings by UDP. */
   detour?: Detour | undefined
 }
@@ -47,8 +47,14 @@ export const MEMBERLIST_VERSIONS = Uint8Array.of(1, 5, 2, 0, 0, 0)
 
 const ANY = /^(?:0\.0\.0\.0|::)$/
 
-export function viewOf({ address, ...member }: Member): MemberView {
-  return { ...member, address: addressText(address) }
+/** Texts by bytes, since each change of one member is followed by a look at all of them. */
+const texts = new WeakMap<Uint8Array, string>()
+
+export function viewOf(member: Member): MemberView {
+  const { name, port, meta, state, incarnation, sinceMs, answeredMs, detour } = member
+  let address = texts.get(member.address)
+  if (address === undefined) texts.set(member.address, (address = addressText(member.address)))
+  return { name, address, port, meta, state, incarnation, sinceMs, answeredMs, detour }
 }
 
 /** The entry of the member in a push/pull. */

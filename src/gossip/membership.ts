@@ -60,6 +60,13 @@ export class SwimMembership {
     this.#rules = rules
   }
 
+  /** Whether this is a copy of news about another member that was applied before. Most news is. */
+  isKnown(news: News): boolean {
+    const known = this.members.get(news.node)
+    if (!known || known === this.members.self || news.incarnation > known.incarnation) return false
+    return news.type === 'alive' ? hasAddressOf(known, news) : isDeadOrLeft(known)
+  }
+
   hear(news: News, nowMs: number): Effect[] {
     switch (news.type) {
       case 'alive':
@@ -175,10 +182,7 @@ export class SwimMembership {
   #alive(alive: Alive, nowMs: number): Effect[] {
     const { members } = this
     const known = members.get(alive.node)
-    // Most news is already known, so that is checked first.
-    const isEcho =
-      known && known !== members.self && alive.incarnation <= known.incarnation && hasAddressOf(known, alive)
-    if (isEcho || !this.#isAcceptable(alive)) return []
+    if (this.isKnown(alive) || !this.#isAcceptable(alive)) return []
     if (known === members.self) return this.#ours(alive)
     const member = known ?? newMember(alive, members.endOf(alive.node), nowMs)
     if (!known && (alive.incarnation === 0 || !members.add(member, this.#rules.random))) return []

@@ -74,6 +74,8 @@ export type Gossip = Readonly<{
   join(peers: readonly SocketAddress[]): Promise<number>
   /** Whether a member with our own name and key answers there within `timeoutMs`. */
   hasNamesakeAt(place: SocketAddress, timeoutMs: number): Promise<boolean>
+  /** Whether this member answers a ping by TCP within `timeoutMs`. */
+  answers(name: string, timeoutMs: number): Promise<boolean>
   /** The namesake is gone: tells the members that take it for us, and where we are. */
   replace(namesake: Namesake): void
   /** All known members, including ourselves, and the dead until they are forgotten. */

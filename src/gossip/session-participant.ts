@@ -9,7 +9,7 @@ import { Exchange } from './exchange.ts'
 import { addressText, type Member, socketOf, stateOf, viewOf } from './member.ts'
 import { Members, pushPullEveryMs } from './members.ts'
 import { type Effect, type News, SwimMembership } from './membership.ts'
-import { GOSSIP_DROPS, type GossipMessage } from './messages.ts'
+import { GOSSIP_DROPS, type GossipMessage, type RemoteState } from './messages.ts'
 import { type Envelope, openPacket } from './packet.ts'
 import type { GossipListener, GossipOptions } from './session-options.ts'
 import { Probing } from './session-probing.ts'
@@ -20,6 +20,8 @@ import { longestStream } from './stream.ts'
 /** How much news is applied in one go before other events get their turn. */
 const NEWS_PER_TURN = 256
 const COMPLAIN_AGAIN_MS = 60_000
+/** A list of up to this length is repeated in any case: it fits into a few packets. */
+const MOST_REPEATED = 32
 
 const NOBODY: ReadonlySet<string> = new Set()
 
@@ -40,6 +42,8 @@ export class Participant {
   readonly #timers: Timers
   /** Called after each round of gossip. */
   onRound: (() => void) | undefined
+  /** The time of some round of gossip; the others are whole intervals later. */
+  #roundMs = 0
   readonly #complained = new Map<string, number>()
 
   constructor(options: GossipOptions, self: Member, datagrams: Datagrams) {
@@ -70,7 +74,7 @@ export class Participant {
       hosts,
       isHidden,
       states: () => this.members.all().flatMap((member) => (member === self && isHidden() ? [] : stateOf(member))),
-      onStates: (states) => this.carryOut(this.membership.merge(states, clock.monotonicMs())),
+      onStates: (states) => this.#merge(states),
       onDrop: (why) => this.drops[why]++,
       onCrowd: (from) =>
         this.#complain('connections to the port of the ring are more than there is room for', { details: { from } }),
@@ -90,7 +94,7 @@ export class Participant {
     // At a random moment of its period each, so that members that start together do not stay in step.
     const first = (periodMs: number): number => nowMs + random() * periodMs
     if (!this.isHidden) this.#probing.begin()
-    if (config.gossipIntervalMs > 0) this.#timers.arm('gossip', first(config.gossipIntervalMs), this.#gossip)
+    if (config.gossipIntervalMs > 0) this.#roundMs = first(config.gossipIntervalMs)
     if (config.pushPullIntervalMs > 0) this.#timers.arm('pushPull', first(config.pushPullIntervalMs), this.#armPushPull)
   }
 
@@ -150,7 +154,19 @@ export class Participant {
       }
     }
     this.#armSuspicion()
+    this.#armGossip(nowMs)
     return told
+  }
+
+  /**
+   * The first list that a member gets after its restart is no news to the ring. A list without our name is repeated,
+   * because members that start together find each other by that.
+   */
+  #merge(states: readonly RemoteState[]): void {
+    const { size, self } = this.members
+    const isKnownToAll = size === 1 && states.length > MOST_REPEATED && states.some(({ name }) => name === self.name)
+    const effects = this.membership.merge(states, this.#options.clock.monotonicMs())
+    this.carryOut(effects.filter((effect) => !(isKnownToAll && effect.type === 'spread' && effect.about !== self.name)))
   }
 
   #handle(message: GossipMessage, from: SocketAddress): void {
@@ -163,6 +179,7 @@ export class Participant {
       case 'alive':
       case 'suspect':
       case 'dead':
+        if (this.membership.isKnown(message)) return
         if (!this.#inbox.put(message)) this.#complain('more news of the ring than can be weighed: some are lost')
         if (!this.#timers.isArmed('inbox')) this.#timers.arm('inbox', 0, this.#weigh)
         return
@@ -184,7 +201,16 @@ export class Participant {
   readonly #gossip = (nowMs: number): void => {
     this.sender.gossip(nowMs)
     this.onRound?.()
-    this.#timers.arm('gossip', nowMs + this.#options.config.gossipIntervalMs, this.#gossip)
+    this.#roundMs = nowMs + this.#options.config.gossipIntervalMs
+    this.#armGossip(nowMs)
+  }
+
+  /** Without news there are no rounds. They keep their beat, so that news waits half an interval on average. */
+  #armGossip(nowMs: number): void {
+    const { gossipIntervalMs: everyMs } = this.#options.config
+    if (everyMs <= 0 || !this.sender.hasNews || this.#timers.isArmed('gossip')) return
+    const missed = Math.max(0, Math.ceil((nowMs - this.#roundMs) / everyMs))
+    this.#timers.arm('gossip', this.#roundMs + missed * everyMs, this.#gossip)
   }
 
   readonly #pushPull = (nowMs: number): void => {

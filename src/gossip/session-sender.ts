@@ -17,6 +17,8 @@ const REPEATS = 2
 /** Limits the packets with urgent news: a sender that makes us refute again and again must not cause a flood. */
 const BURST_PACKETS = 2048
 const PACKETS_PER_SECOND = 512
+/** Shorter packets hardly ever get shorter by compression, and the attempt takes as long as their encryption. */
+const LEAST_COMPRESSED_BYTES = 256
 /** The protocol version that supports checksums. */
 const CRC_PROTOCOL = 5
 
@@ -35,17 +37,24 @@ export class Sender {
   readonly #options: SenderOptions
   readonly #broadcasts = new Broadcasts()
   readonly #roomBytes: number
+  readonly #uncompressed: Envelope
   readonly #urgent = new Map<string, { bytes: Uint8Array; repeats: number }>()
   #allowance = BURST_PACKETS
   #allowanceAtMs = 0
 
   constructor(options: SenderOptions) {
     this.#options = options
+    this.#uncompressed = { ...options.envelope, compress: false }
     this.#roomBytes = packetRoom(options.envelope, options.config.udpBufferSize)
   }
 
   get queued(): number {
     return this.#broadcasts.size
+  }
+
+  /** Whether a round of gossip would send anything. */
+  get hasNews(): boolean {
+    return this.#broadcasts.size > 0 || this.#urgent.size > 0
   }
 
   hasQueued(about: string): boolean {
@@ -124,6 +133,8 @@ export class Sender {
     if (this.#options.isHidden?.()) return
     this.sent++
     const crc = protocolMax(to) >= CRC_PROTOCOL
-    this.#options.datagrams.send(socketOf(to), sealPacket(messages, this.#options.envelope, { crc }))
+    const { datagrams, envelope } = this.#options
+    const isShort = messages.reduce((sum, { length }) => sum + length, 0) < LEAST_COMPRESSED_BYTES
+    datagrams.send(socketOf(to), sealPacket(messages, isShort ? this.#uncompressed : envelope, { crc }))
   }
 }

@@ -6,7 +6,8 @@
  *
  * Differences from memberlist: our own news (deaths, leaving, refutations, new metadata) goes straight to all members.
  * A process that was stopped accuses nobody. A member that a faster check sees alive does not die because of rumours. A
- * member with an incompatible protocol stays out alone, instead of failing the exchange.
+ * member with an incompatible protocol stays out alone, instead of failing the exchange. A member that restarts in a
+ * large ring does not repeat the list that it gets.
  */
 import { Fault } from '../lib/fault.ts'
 import type { Datagrams, NetworkFault, SocketAddress, StreamServer } from '../lib/sockets.ts'
@@ -70,15 +71,20 @@ class Session implements Gossip {
   }
 
   async hasNamesakeAt(place: SocketAddress, timeoutMs: number): Promise<boolean> {
+    return await this.#ping(this.#participant.members.self.name, place, timeoutMs)
+  }
+
+  async answers(name: string, timeoutMs: number): Promise<boolean> {
+    const member = this.#participant.members.get(name)
+    return member !== undefined && (await this.#ping(name, socketOf(member), timeoutMs))
+  }
+
+  async #ping(node: string, place: SocketAddress, timeoutMs: number): Promise<boolean> {
     const { self } = this.#participant.members
     // The answer has to have this number, which a recorded one does not.
     const sequence = Math.floor(this.#options.random() * 2 ** 32)
     const source = { sourceAddress: self.address, sourcePort: self.port, sourceNode: self.name }
-    return await this.#participant.exchange.ping(
-      place,
-      { type: 'ping', sequence, node: self.name, ...source },
-      timeoutMs,
-    )
+    return await this.#participant.exchange.ping(place, { type: 'ping', sequence, node, ...source }, timeoutMs)
   }
 
   replace({ incarnation }: Namesake): void {

@@ -20,6 +20,12 @@ test('50 nodes that join one at the same moment all know each other within 5 s',
   const members = ring.node(49).gossip.members()
   assert.equal(Buffer.from(members.find(({ name }) => name === 'node17')?.meta ?? []).toString(), 'of 17')
   assert.deepEqual([ring.told('suspect'), ring.told('dead')], [[], []])
+
+  // One of them restarts, and has no news but itself.
+  ring.crash(ring.node(7))
+  const { gossip } = await ring.add({}, 7)
+  await ring.awaited(gossip.join([peerOf(ring.node(0))]))
+  assert.deepEqual([gossip.members().length, gossip.counters().queued], [50, 1])
   ring.close()
 })
 

@@ -11,6 +11,7 @@ export type TornMember = Pick<MemberView, 'name' | 'state' | 'detour'>
 
 /** Returns one finding of each code at most. Both ends of a single closed path say the same sentence. */
 export function tornFindings(node: string, port: number, members: readonly TornMember[]): readonly Finding[] {
+  if (!members.some(({ detour }) => detour)) return []
   const others = members.filter((member) => member.name !== node && isLive(member))
   const relays = namesOf(others.filter(({ detour }) => !detour || detour.way === 'tcp')).toSorted()
   // When the last relay has gone, the ring is torn, although the member list needs seconds to find that out.

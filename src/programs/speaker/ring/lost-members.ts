@@ -37,6 +37,7 @@ export class LostMembers {
    * a machine that crashed is often replaced by one with another name.
    */
   toWatch(self: string, live: ReadonlyMap<string, Readonly<{ address: string }>>): Watched[] {
+    if (this.#places.size === 0) return []
     const taken = new Set(Array.from(live.values(), ({ address }) => address))
     for (const [name, { address }] of [...this.#places].toSorted(([, a], [, b]) => b.sinceMs - a.sinceMs)) {
       if (taken.has(address)) this.#places.delete(name)

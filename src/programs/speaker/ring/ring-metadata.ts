@@ -10,7 +10,7 @@
  *               16 no BGP session · 32 its election knows carriers, networks and the taint out-of-service ·
  *               64 its node has the rules that find connections
  *   2 version   text
- *   3 watch     u16 port on which it is watched
+ *   3 watch     u16 port on which it is watched · u8 1: it watches few neighbours
  *   4 gates     states of health gates, as in gate-states.ts
  *   5 lacking   interfaces that advertisements name and it does not have: text, each followed by 00
  *   6 macs      6 bytes each
@@ -49,6 +49,8 @@ export type Metadata = Readonly<{
   version: string
   /** 0: it is not watched. */
   watchPort: number
+  /** Unset: an older speaker, which expects watches with more neighbours (watch-peers.ts). */
+  watchesFew?: true
   /** 16 hexadecimal digits, new for each process. Only readers of the ring's messages know them. */
   start: string
   /** The most important ones first. */
@@ -115,7 +117,7 @@ export function encodeMetadata(metadata: Metadata): Uint8Array {
   }
   put(KINDS.flags, [[flags | (networks ? KNOWS_NETWORKS : 0) | (metadata.finds ? FINDS : 0)]])
   put(KINDS.version, [[...new TextEncoder().encode(version).subarray(0, 64)]])
-  put(KINDS.watch, [[watchPort >> 8, watchPort & 0xff]])
+  put(KINDS.watch, [[watchPort >> 8, watchPort & 0xff, ...(metadata.watchesFew ? [1] : [])]])
   put(KINDS.start, [[...fromHex(start)]])
   if (mtu > 0) put(KINDS.mtu, [[(mtu >> 8) & 0xff, mtu & 0xff]])
   if (seniority) put(KINDS.seniority, [encodeSeniority(seniority)])
@@ -164,6 +166,7 @@ function parse(bytes: Uint8Array): Metadata | null {
     ...((flags & FINDS) !== 0 && { finds: true }),
     version: text(field('version')).replaceAll(/[^\w.+-]/g, ''),
     watchPort: field('watch').length < 2 ? 0 : word(field('watch'), 0),
+    ...(field('watch')[2] === 1 && { watchesFew: true }),
     start: toHex(field('start')),
     gates: decodeGates(field('gates')),
     lacking: decodeNames(field('lacking')),

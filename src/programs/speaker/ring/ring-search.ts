@@ -73,12 +73,6 @@ export class RingSearch {
     this.#next = clock.after(delayMs, () => supervise('looking for speakers', this.run()))
   }
 
-  /** Addresses at which speakers should be, if none of them is in the ring; otherwise empty. */
-  unreached(): readonly string[] {
-    const others = this.#options.gossip.members().filter(({ name }) => name !== this.#options.node)
-    return others.some(isLive) ? [] : this.absent()
-  }
-
   /** Addresses at which speakers should be, and none of the ring is. */
   absent(): readonly string[] {
     const members = this.#options.gossip.members().filter(({ name }) => name !== this.#options.node)

@@ -38,23 +38,23 @@ export function ringView(members: readonly RingMember[], tally: GateTally): Ring
   const ordered = members.toSorted((a, b) => (a.name < b.name ? -1 : 1))
   const there = ordered.filter(({ metadata }) => metadata === null || metadata.announces)
   const speakers = new Set(there.map(({ name }) => name))
-  const unaware = new Set(there.flatMap(({ name, metadata }) => (metadata ? [] : [name])))
-  const whoSay = (what: 'mute' | 'drained' | 'unheard') =>
-    new Set(there.flatMap(({ name, metadata }) => (metadata?.[what] ? [name] : [])))
+  const who = (has: (member: RingMember) => unknown) => new Set(there.filter(has).map(({ name }) => name))
+  const unaware = who(({ metadata }) => !metadata)
+  const whoSay = (what: 'mute' | 'drained' | 'unheard') => who(({ metadata }) => metadata?.[what])
   const [mute, drained] = [whoSay('mute'), whoSay('drained')]
   // A drained node has ended its sessions itself, and begins them again if it has to.
   const unheard = whoSay('unheard').difference(drained)
-  const ours = new Map(there.flatMap(({ name, metadata }) => (metadata ? [[name, metadata] as const] : [])))
-  const gates = new Map([...ours].map(([name, metadata]) => [name, metadata.gates]))
+  const gates = new Map<string, Metadata['gates']>()
+  for (const { name, metadata } of there) if (metadata?.gates.size) gates.set(name, metadata.gates)
   // A speaker that still starts counts, too: it answers before it says so.
   const hasOlderSpeaker = members.some(({ metadata }) => !metadata?.networks)
-  const told = linksOf(ours)
+  const told = linksOf(there)
   tally.update(gates, { beginner: members.find(({ begins }) => begins)?.name ?? null, unheard })
   // Sessions may come and go. To all Services they only matter while a node is drained; the tally knows the others.
   const sets = [speakers, mute, drained, unaware, drained.size > 0 ? unheard : []]
   const calm = calmOf(ordered)
   const rules = [hasOlderSpeaker, calm.spreads, [...(calm.seniority ?? [])]]
-  const fingerprint = JSON.stringify([...sets.map((names) => [...names]), [...told.links], rules])
+  const fingerprint = JSON.stringify([...sets.map((names) => [...names]), [...told.links.values()], rules])
   return { speakers, ...told, ...calm, hasOlderSpeaker, mute, drained, unaware, unheard, failing: tally, fingerprint }
 }
 
@@ -76,20 +76,30 @@ export function weakenedSince(before: RingView, now: RingView): ReadonlySet<stri
 }
 
 /** What these members tell about their interfaces. */
-function linksOf(
-  members: ReadonlyMap<string, Metadata>,
-): Pick<RingView, 'interfaces' | 'unplugged' | 'networks' | 'links'> {
+function linksOf(members: readonly RingMember[]): Pick<RingView, 'interfaces' | 'unplugged' | 'networks' | 'links'> {
   const interfaces = new Map<string, Pick<ReadonlySet<string>, 'has'>>()
   const unplugged = new Map<string, ReadonlySet<string>>()
   const networks = new Map<string, readonly Cidr[]>()
   const links = new Map<string, string>()
-  for (const [name, metadata] of members) {
+  for (const { name, metadata } of members) {
+    if (!metadata) continue
     const { lacking } = metadata
     if (lacking.size > 0) interfaces.set(name, { has: (each) => !lacking.has(each) })
     if (metadata.unplugged.size > 0) unplugged.set(name, metadata.unplugged)
     if (metadata.networks) networks.set(name, metadata.networks)
-    const prefixes = metadata.networks?.map(({ first, prefixBits }) => `${first}/${prefixBits}`) ?? []
-    links.set(name, [lacking, metadata.unplugged, prefixes].map((some) => [...some].toSorted().join()).join(' '))
+    links.set(name, linksText(metadata))
   }
   return { interfaces, unplugged, networks: new NodeNetworks(networks), links }
+}
+
+/** By metadata, since each change of one member is followed by a look at all of them. */
+const texts = new WeakMap<Metadata, string>()
+
+function linksText(metadata: Metadata): string {
+  const known = texts.get(metadata)
+  if (known !== undefined) return known
+  const prefixes = metadata.networks?.map(({ first, prefixBits }) => `${first}/${prefixBits}`) ?? []
+  const text = [metadata.lacking, metadata.unplugged, prefixes].map((some) => [...some].toSorted().join()).join(' ')
+  texts.set(metadata, text)
+  return text
 }

@@ -6,22 +6,29 @@
  * keeps one owner. No news passes then. That is safe only while both sides know each other's metadata: a node that is
  * drained would otherwise leave its addresses to one that has not heard of it. So a speaker whose metadata changes ends
  * these watches, and both sides announce without each other.
+ *
+ * In a large ring, a member may die together with all that watch it. Its new neighbours get no watch with it, and a
+ * watch that never came up proves nothing. So a speaker that has lost several neighbours at once also pings the new ones.
  */
 import type { Watched, Watches } from '../../../bfd/watches.ts'
 import type { Gossip, MemberView } from '../../../gossip/session.ts'
-import type { Clock } from '../../../lib/clock.ts'
+import { type Clock, sleep } from '../../../lib/clock.ts'
 import type { Log } from '../../../lib/log.ts'
 import { supervise } from '../../../lib/supervise.ts'
 import { LostMembers, watchedOf } from './lost-members.ts'
-import { encodeMetadata, type Metadata } from './ring-metadata.ts'
+import { decodeMetadata, encodeMetadata, type Metadata } from './ring-metadata.ts'
 import { isLive } from './ring-search.ts'
-import { watchPeers } from './watch-peers.ts'
+import { REACH, watchPeers } from './watch-peers.ts'
 
 /** Packets of a lost member arrive again, but it did not answer: ask again after this time. */
 const REUNITE_MS = 1000
+/** Neighbours that were lost within this time have died together. */
+const TOGETHER_MS = 3000
+/** Time for a new neighbour to answer the watch or a ping. TCP repeats a lost first packet after a second. */
+const ANSWER_MS = 1200
 
 /** What the ring uses of the watch. */
-export type RingWatches = Pick<Watches, 'set' | 'isUp' | 'poll' | 'states' | 'close'>
+export type RingWatches = Pick<Watches, 'set' | 'isUp' | 'poll' | 'stateOf' | 'close'>
 
 export type WatchHooks = Readonly<Record<'onUp' | 'onLost' | 'onEnded', (name: string) => void>>
 
@@ -29,7 +36,7 @@ export type RingWatchOptions = Readonly<{
   node: string
   /** Null: there is no watch. */
   openWatches(hooks: WatchHooks): RingWatches | null
-  gossip(): Pick<Gossip, 'members' | 'join' | 'declareDead'>
+  gossip(): Pick<Gossip, 'members' | 'join' | 'answers' | 'declareDead'>
   /** The watch has found the member dead; the member list hears of it next. */
   onLost(name: string): void
   clock: Clock
@@ -46,12 +53,20 @@ export class RingWatch {
   /** The part of our metadata that decides announcements, and when it last changed. */
   #decisive: Uint8Array = new Uint8Array(0)
   #changedMs = 0
+  /** When the last REACH members were declared dead here. */
+  #lossesMs: readonly number[] = []
+  /** The live members of which this node is a neighbour, and those of them that are being pinged. */
+  #neighbours: readonly Watched[] = []
+  readonly #pinged = new Set<string>()
+  /** Watched members whose watch has been up. The watch alone decides about them. */
+  #heardOf = new Set<string>()
   #isClosed = false
 
   constructor(options: RingWatchOptions) {
     this.#options = options
     this.watches = options.openWatches({
       onUp: (name) => {
+        this.#heardOf.add(name)
         options.log.debug?.('this speaker and another watch each other', { event: 'watchUp', node: name })
         supervise('hearing a lost speaker', this.#reunite(name))
       },
@@ -96,17 +111,33 @@ export class RingWatch {
   update(): void {
     if (!this.watches) return
     const { node, gossip } = this.#options
-    const live = new Map<string, Watched>()
+    const live = new Map<string, MemberView>()
     for (const member of gossip().members()) {
-      if (member.name === node) continue
-      const watched = watchedOf(member)
-      this.lost.heard(member, watched)
-      if (watched && isLive(member)) live.set(member.name, watched)
+      if (member.state === 'dead' || this.lost.get(member.name)) this.lost.heard(member, watchedOf(member))
+      if (isLive(member) && decodeMetadata(member.meta)?.watchPort) live.set(member.name, member)
     }
-    const watched = watchPeers(node, [...live.keys(), node]).flatMap((name) => live.get(name) ?? [])
-    const all = [...watched, ...this.lost.toWatch(node, live)]
+    live.delete(node)
+    const isOlder = (name: string) => !decodeMetadata(live.get(name)?.meta ?? new Uint8Array())?.watchesFew
+    const peers = watchPeers(node, [...live.keys()], isOlder).flatMap((name) => live.get(name) ?? [])
+    this.#neighbours = peers.flatMap((member) => watchedOf(member) ?? [])
+    const all = [...this.#neighbours, ...this.lost.toWatch(node, live)]
     for (const name of this.#uninformed) if (!live.has(name) && !this.lost.get(name)) this.#uninformed.delete(name)
     this.watches.set(all.filter(({ name }) => !this.#uninformed.has(name)))
+    this.#heardOf = this.#heardOf.intersection(new Set(all.map(({ name }) => name)))
+    const sinceMs = this.#options.clock.monotonicMs() - (this.#lossesMs.at(-REACH) ?? -Infinity)
+    for (const one of sinceMs < TOGETHER_MS ? this.#neighbours : []) supervise('pinging a speaker', this.#examine(one))
+  }
+
+  /** Declares a new neighbour dead that answers neither the watch nor a ping, unless this node hears nobody at all. */
+  async #examine({ name, start }: Watched): Promise<void> {
+    if (this.#heardOf.has(name) || this.#pinged.has(name)) return
+    const { gossip, clock } = this.#options
+    this.#pinged.add(name)
+    const [answers] = await Promise.all([gossip().answers(name, ANSWER_MS), sleep(clock, ANSWER_MS)])
+    this.#pinged.delete(name)
+    if (answers || this.#isClosed || this.#heardOf.has(name)) return
+    const isSame = this.#neighbours.some((one) => one.name === name && one.start === start)
+    if (isSame && this.#neighbours.some((one) => this.isUp(one.name))) this.#declareDead(name)
   }
 
   close(): void {
@@ -129,6 +160,7 @@ export class RingWatch {
   }
 
   #declareDead(name: string): void {
+    this.#lossesMs = [...this.#lossesMs, this.#options.clock.monotonicMs()].slice(-REACH)
     this.#options.onLost(name)
     this.#options.gossip().declareDead(name)
   }

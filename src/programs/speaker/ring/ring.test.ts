@@ -72,6 +72,7 @@ async function rig({ watched = true } = {}) {
     appear: () => note('appear'),
     listen: (listener) => void (hooks.gossip = listener),
     members: () => world.members,
+    answers: async () => true,
     join: (peers) => {
       note(`join ${peers.map(({ address }) => address).join()}`)
       return world.joining
@@ -89,7 +90,7 @@ async function rig({ watched = true } = {}) {
     set: (wanted: readonly Watched[]) => void (world.watching = wanted),
     isUp: (name: string) => up.has(name),
     poll: () => false,
-    *states() {},
+    stateOf: () => undefined,
     close: () => void note('close watch'),
   }
   const ring = await Ring.open({

@@ -69,6 +69,8 @@ export class Ring {
   readonly #listeners: (() => void)[] = []
   #own: Metadata
   #published: Uint8Array
+  /** The other live members, and the view, until the next change. */
+  #known: { others?: readonly MemberView[]; view?: RingView } = {}
   #joined = false
   #leaving = false
   #changed = false
@@ -107,6 +109,7 @@ export class Ring {
       unheard: false,
       version: VERSION,
       watchPort: options.watchPort,
+      watchesFew: true,
       start: options.start,
       gates: new Map(),
       lacking: new Set(),
@@ -124,6 +127,7 @@ export class Ring {
   }
 
   #listenTo(gossip: Gossip): Gossip {
+    this.#known = {}
     gossip.listen({
       onChange: (member) => this.#heard(member),
       onAccused: (from) => this.#accused(from),
@@ -144,7 +148,7 @@ export class Ring {
   async join(): Promise<void> {
     await this.#enter()
     this.#joined = true
-    this.#said.joined(this.#others().map(({ name }) => name))
+    this.#said.joined(this.others().map(({ name }) => name))
     this.#tell()
   }
 
@@ -166,7 +170,7 @@ export class Ring {
    * they hear of a member, so beside them this waits until we answer. Ours wait for `announces` in the metadata.
    */
   async #appear(): Promise<void> {
-    const mayAppear = () => this.#own.announces || this.#others().every(({ meta }) => decodeMetadata(meta) !== null)
+    const mayAppear = () => this.#own.announces || this.others().every(({ meta }) => decodeMetadata(meta) !== null)
     if (this.#gossip.isHidden && !this.#leaving && mayAppear()) {
       this.#gossip.appear()
       // The search finds those that were hidden, too, when we asked them.
@@ -239,8 +243,11 @@ export class Ring {
 
   /** Null while nothing is known; then nothing must be planned. */
   view(): RingView | null {
-    if (!this.#joined) return null
-    const members: RingMember[] = this.#others().map(({ name, meta }) => ({ name, metadata: decodeMetadata(meta) }))
+    return this.#joined ? (this.#known.view ??= this.#newView()) : null
+  }
+
+  #newView(): RingView {
+    const members: RingMember[] = this.others().map(({ name, meta }) => ({ name, metadata: decodeMetadata(meta) }))
     // What others do not know about us must not decide here either, so this reads our metadata as it was sent.
     const metadata = decodeMetadata(this.#published)
     const begins = metadata?.announces === false
@@ -254,14 +261,15 @@ export class Ring {
     return this.#gossip.members()
   }
 
-  /** The other members that live. */
-  #others(): readonly MemberView[] {
-    return this.members().filter((member) => member.name !== this.#options.node && isLive(member))
+  /** The other members that live, as of the last change. */
+  others(): readonly MemberView[] {
+    this.#known.others ??= this.members().filter((member) => member.name !== this.#options.node && isLive(member))
+    return this.#known.others
   }
 
   /** Addresses at which speakers should be, if this one reaches none of them; otherwise empty. */
   unreached(): readonly string[] {
-    return this.#joined && !this.#isAway ? this.#search.unreached() : []
+    return this.isAlone ? this.absent() : []
   }
 
   /** Addresses at which speakers should be, and none of the ring is. */
@@ -276,13 +284,12 @@ export class Ring {
 
   /** Whether no other member lives. */
   get isAlone(): boolean {
-    return this.#others().length === 0
+    return this.others().length === 0
   }
 
   /** The state of the watch of a member, in the words of RFC 5880; null if it has none. */
   watchOf(name: string): string | null {
-    for (const watch of this.#watch.watches?.states() ?? []) if (watch.name === name) return watch.state
-    return null
+    return this.#watch.watches?.stateOf(name) ?? null
   }
 
   /** Whether a MAC address is that of a member, alive or lately dead. For MetalLB's speakers the kernel is asked. */
@@ -330,6 +337,7 @@ export class Ring {
   /** Takes news of a member from gossip. */
   #heard(member: MemberView): void {
     const { name, state, meta } = member
+    this.#tell()
     if (name !== this.#options.node) this.#said.heard(member)
     this.#watch.heard(member)
     if (state === 'dead') this.#dead.add(name)
@@ -339,11 +347,11 @@ export class Ring {
     // The member was cut off, and declared us dead as well. A speaker that starts again has announced nothing.
     const isBack = state === 'alive' && this.#dead.delete(name) && decodeMetadata(meta)?.announces !== false
     if (isBack) this.#options.clock.after(REUNITED_MS, () => this.#leaving || this.#options.onRefuted())
-    this.#tell()
   }
 
   /** Runs once for all changes of one turn. */
   #tell(): void {
+    this.#known = {}
     if (this.#changed) return
     this.#changed = true
     queueMicrotask(() => {

@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Whom a speaker of a large ring watches, and when it gives up a neighbour. test/scenarios/ has whole speakers. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { SimClock } from '../../../../test/sim/clock.ts'
+import type { MemberView } from '../../../gossip/session.ts'
+import { fromHex } from '../../../lib/bytes.ts'
+import { createLog } from '../../../lib/log.ts'
+import { RingWatch, type WatchHooks } from './ring-watch.ts'
+
+const NAMES = Array.from({ length: 60 }, (_, at) => `node-${at}`)
+/** As version 0.1.0 of December 2026 tells it, and with the byte that was added to the field of the watch. */
+const OLDER = fromHex('4d6201 01 0001 21 03 0002 1f0b 08 0008 0123456789abcdef')
+const NEWER = fromHex('4d6201 01 0001 21 03 0003 1f0b01 08 0008 0123456789abcdef')
+
+/** The watches with the first neighbours are up. `answers`: whether members answer a ping. */
+function ringOf(meta: Uint8Array, { answers = false } = {}) {
+  const clock = new SimClock()
+  const dead: string[] = []
+  const state = { watched: new Array<string>(), up: new Set<string>(), hooks: new Array<WatchHooks>() }
+  const member = (name: string, at: number): MemberView => {
+    const place = { name, address: `10.0.0.${at + 1}`, port: 7946 }
+    return { ...place, meta, state: dead.includes(name) ? 'dead' : 'alive', incarnation: 1, sinceMs: 0 }
+  }
+  const watch: RingWatch = new RingWatch({
+    node: 'node-0',
+    openWatches(hooks) {
+      state.hooks.push(hooks)
+      const set = (peers: readonly { name: string }[]) => void (state.watched = peers.map(({ name }) => name))
+      return { set, isUp: (name) => state.up.has(name), poll: () => false, stateOf: () => undefined, close() {} }
+    },
+    gossip: () => ({
+      members: () => NAMES.map(member),
+      join: async () => 0,
+      answers: async () => answers,
+      declareDead: (name) => void dead.push(name),
+    }),
+    onLost() {},
+    clock,
+    log: createLog('none'),
+  })
+  const comeUp = (): void => {
+    state.up = new Set(state.watched)
+    for (const name of state.watched) if (!dead.includes(name)) state.hooks[0]?.onUp(name)
+  }
+  watch.update()
+  comeUp()
+  const lose = (count: number): void => {
+    for (const name of state.watched.slice(0, count)) {
+      state.up.delete(name)
+      state.hooks[0]?.onLost(name)
+    }
+    watch.update()
+  }
+  return { clock, dead, state, lose, comeUp }
+}
+
+test('a speaker has 6 watches among its like, and the 16 that older speakers expect among these', () => {
+  assert.deepEqual([ringOf(NEWER).state.watched.length, ringOf(OLDER).state.watched.length], [6, 16])
+})
+
+const LOSSES: [string, Readonly<{ lost: number; answers?: boolean; comeUp?: boolean }>, number][] = [
+  ['three neighbours are lost, and the next three are silent: these are dead, too', { lost: 3 }, 6],
+  ['the next ones answer a ping, but not the watch: they stay', { lost: 3, answers: true }, 3],
+  ['the next ones answer the watch, but no ping: they stay', { lost: 3, comeUp: true }, 3],
+  ['two are lost: the next ones still have others that watch them', { lost: 2 }, 2],
+  ['all six are lost: this node may be deaf, and accuses no more', { lost: 6 }, 6],
+]
+for (const [name, { lost, answers = false, comeUp }, expected] of LOSSES) {
+  test(name, async () => {
+    const ring = ringOf(NEWER, { answers })
+    const { clock, dead, lose } = ring
+    lose(lost)
+    await clock.advance(1000)
+    assert.equal(dead.length, lost)
+    if (comeUp) ring.comeUp()
+    await clock.advance(1000)
+    assert.equal(dead.length, expected)
+  })
+}
