@@ -11,28 +11,12 @@ import { systemClock } from '../../src/lib/clock.ts'
 import { createLog } from '../../src/lib/log.ts'
 import { openNetwork } from '../../src/os/network.ts'
 import { encodeMetadata } from '../../src/programs/speaker/ring/ring-metadata.ts'
+import { PLAIN_SPEAKER } from './failover-metadata.ts'
 
 const PORT = 7946
 const MOST_UNSEEN = 3
 
 type Named = Readonly<{ name: string; address: string }>
-
-/** As a speaker's own metadata would be, without a port to watch it. */
-const META = encodeMetadata({
-  announces: true,
-  version: '0.1.0',
-  watchPort: 0,
-  start: '',
-  gates: new Map(),
-  lacking: new Set(),
-  unplugged: new Set(),
-  networks: [],
-  mute: false,
-  drained: false,
-  unheard: false,
-  macs: ['02:00:00:00:00:0c'],
-  mtu: 0,
-})
 
 async function open({ name, address }: Named): Promise<Gossip> {
   return await openGossip({
@@ -41,7 +25,7 @@ async function open({ name, address }: Named): Promise<Gossip> {
     config: LAN,
     key: null,
     label: '',
-    meta: META,
+    meta: encodeMetadata(PLAIN_SPEAKER),
     network: openNetwork(),
     clock: systemClock,
     random: Math.random,

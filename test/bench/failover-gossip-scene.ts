@@ -4,7 +4,7 @@
  * of its ring on another host. Prints what the speaker uses at rest as JSON.
  */
 import assert from 'node:assert/strict'
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { objectsOf, someAddresses } from '../../lab/failover-objects.ts'
@@ -13,6 +13,7 @@ import type { HostPlan } from '../../lab/host.ts'
 import { buildNetwork } from '../../lab/network.ts'
 import { Program } from '../../lab/program.ts'
 import { sandboxDirectory, settleIn } from '../../lab/sandbox.ts'
+import { processorMs } from './processor-time.ts'
 
 export type AtRest = Readonly<{ coreShare: number; sentBitsPerSecond: number; receivedBitsPerSecond: number }>
 
@@ -27,21 +28,19 @@ const host = (name: string, last: number, ownAddresses: readonly string[]): Host
   return { name, address: `192.168.1.${last}`, mac, ownAddresses, routes: [], settings: {} }
 }
 
-type Used = Readonly<{ atMs: number; cpuNs: number; sent: number; received: number }>
+type Used = Readonly<{ atMs: number; cpuMs: number; sent: number; received: number }>
 
 /** Processor time of all threads, and bytes that went over eth0. */
 function used(pid: number): Used {
-  const tasks = readdirSync(`/proc/${pid}/task`)
-  const times = tasks.map((id) => Number(readFileSync(`/proc/${pid}/task/${id}/schedstat`, 'utf8').split(' ')[0]))
   const line = /^ *eth0: *(.*)$/m.exec(readFileSync(`/proc/${pid}/net/dev`, 'utf8'))?.[1] ?? ''
   const [received = Number.NaN, , , , , , , , sent = Number.NaN] = line.split(/ +/).map(Number)
-  return { atMs: monotonicMs(), cpuNs: times.reduce((sum, ns) => sum + ns, 0), sent, received }
+  return { atMs: monotonicMs(), cpuMs: processorMs(pid), sent, received }
 }
 
 function between(before: Used, after: Used): AtRest {
   const seconds = (after.atMs - before.atMs) / 1000
   return {
-    coreShare: (after.cpuNs - before.cpuNs) / 1e9 / seconds,
+    coreShare: (after.cpuMs - before.cpuMs) / 1000 / seconds,
     sentBitsPerSecond: (8 * (after.sent - before.sent)) / seconds,
     receivedBitsPerSecond: (8 * (after.received - before.received)) / seconds,
   }

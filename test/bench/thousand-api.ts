@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Plays an API server with TLS: it lists fixed objects, sends the events that it is given, and accepts every write. */
+import { once } from 'node:events'
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { createServer } from 'node:https'
+import { ENDPOINT_SLICES, type Resource, SERVICES } from '../../src/kube/resource.ts'
+import { makeCertificate } from '../../src/lib/certificate.ts'
+
+type Listed = Readonly<{ metadata: object; [section: string]: unknown }>
+
+const HOUR_MS = 3_600_000
+
+export class PlayedApi {
+  /** Number of requests that were no GET, and the time of the last one. */
+  writes = 0
+  writtenMs = 0
+  readonly #lists: ReadonlyMap<string, string>
+  readonly #watches = new Map<ServerResponse, string>()
+  #version = 200_000
+
+  /** `objects`: by the plural of their resource. */
+  constructor(objects: Readonly<Record<string, readonly unknown[]>>) {
+    this.#lists = new Map(Object.entries(objects).map(([plural, items]) => [plural, this.#listOf(items)]))
+  }
+
+  /** Returns a kubeconfig for it. */
+  async listen(address: string, port: number): Promise<string> {
+    const validity = { notBeforeMs: Date.now() - HOUR_MS, notAfterMs: Date.now() + HOUR_MS }
+    const identity = await makeCertificate({ commonName: 'api', dnsNames: ['api'] }, validity)
+    const server = createServer(identity, (request, response) => this.#serve(request, response))
+    await once(server.listen(port, address), 'listening')
+    return JSON.stringify({
+      'current-context': 'bench',
+      contexts: [{ name: 'bench', context: { cluster: 'bench', user: 'bench', namespace: 'metallb-system' } }],
+      clusters: [
+        { name: 'bench', cluster: { server: `https://${address}:${port}`, 'insecure-skip-tls-verify': true } },
+      ],
+      users: [{ name: 'bench', user: { token: 'bench' } }],
+    })
+  }
+
+  service(type: string, object: Listed): void {
+    this.#send(SERVICES, type, object)
+  }
+
+  slice(type: string, object: Listed): void {
+    this.#send(ENDPOINT_SLICES, type, object)
+  }
+
+  #send({ kind, plural }: Resource, type: string, object: Listed): void {
+    const metadata = { ...object.metadata, resourceVersion: String(++this.#version) }
+    const line = `${JSON.stringify({ type, object: { kind, ...object, metadata } })}\n`
+    for (const [response, watched] of this.#watches) if (watched === plural) response.write(line)
+  }
+
+  #listOf(items: readonly unknown[]): string {
+    return JSON.stringify({ metadata: { resourceVersion: String(this.#version) }, items })
+  }
+
+  #serve(request: IncomingMessage, response: ServerResponse): void {
+    const { pathname, searchParams } = new URL(request.url ?? '', 'https://api')
+    const plural = pathname.split('/').at(-1) ?? ''
+    request.resume()
+    if (request.method !== 'GET') this.writtenMs = performance.now()
+    if (request.method !== 'GET') response.end(JSON.stringify({ metadata: { name: `written-${++this.writes}` } }))
+    else if (searchParams.has('watch')) {
+      this.#watches.set(response, plural)
+      response.flushHeaders()
+    } else response.end(this.#lists.get(plural) ?? this.#listOf([]))
+  }
+}

@@ -1,0 +1,11 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The least that a program can do with the events of a cluster: it watches them at this URL, and parses each. */
+import { once } from 'node:events'
+import { get } from 'node:https'
+import { createInterface } from 'node:readline'
+
+for (const plural of ['services', 'endpointslices']) {
+  const [input] = await once(get(`${process.argv[2]}/${plural}?watch=1`, { rejectUnauthorized: false }), 'response')
+  createInterface({ input }).on('line', (line) => JSON.parse(line))
+}
+process.stdout.write('ready\n')

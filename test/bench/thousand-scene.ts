@@ -1,0 +1,195 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The measuring process of thousand.bench.ts, in a sandbox. One real speaker has 10,000 Services and 999 played members,
+ * two others have no Services, and 999 or two played members. This process plays the members and the API servers. Its argument
+ * is what starts `metallb`; prints Costs as JSON.
+ */
+import assert from 'node:assert/strict'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { run } from '../../lab/command.ts'
+import { objectsOf } from '../../lab/failover-objects.ts'
+import type { Host } from '../../lab/host.ts'
+import { buildNetwork } from '../../lab/network.ts'
+import { Program } from '../../lab/program.ts'
+import { sandboxDirectory, settleIn } from '../../lab/sandbox.ts'
+import { until } from '../../lab/wait.ts'
+import { ringKey } from '../../src/gossip/crypto.ts'
+import { parseCidr } from '../../src/lib/prefix.ts'
+import { forExtent } from './extent.ts'
+import { PLAIN_SPEAKER } from './failover-metadata.ts'
+import { median } from './figure.ts'
+import { service, slice } from './kube-objects.ts'
+import { processorMs } from './processor-time.ts'
+import { PlayedApi } from './thousand-api.ts'
+import { PlayedRing } from './thousand-members.ts'
+
+/** Processor time of the large speaker, and of what it is compared with. */
+export type Beside = Readonly<{ ms: number; besideMs: number }>
+export type Costs = Readonly<
+  Record<'rest' | 'service' | 'slice' | 'replaced', Beside> & Record<'residentMb' | 'replannedMs' | 'writtenMs', number>
+>
+
+type Cluster = Readonly<{ api: PlayedApi; ring: PlayedRing; speaker: Program; url: string }>
+
+const SERVICES = 10_000
+const HERE = '192.168.1.1'
+const SECRET = 'the secret of the bench'
+/** Events come one by one, so that each finds the process asleep. */
+const EVENT_MS = 20
+/** Processor time in two seconds below which the work of the start is over. */
+const CALM_MS = 100
+/** Each takes three seconds. */
+const REPLACED = forExtent({ test: 2, bench: 3, record: 10 })
+const [, , LAUNCHER = ''] = process.argv
+const DIRECTORY = sandboxDirectory() ?? assert.fail('this is run in a sandbox')
+
+function hostPlan(nth: number) {
+  const routes = [{ to: '172.16.0.0/12', via: HERE }]
+  const own = { name: `real-${nth}`, address: `192.168.1.1${nth}`, mac: `02:00:00:00:00:0${nth}` }
+  return { ...own, ownAddresses: [], routes, settings: {} }
+}
+
+async function openCluster(host: Host, nth: number, size: Readonly<{ nodes: number; services: number }>) {
+  const others = Array.from({ length: size.nodes - 1 }, (_, at) => {
+    return { name: `worker-node-${at}.example.com`, address: `172.${16 + nth}.${at >> 7}.${1 + (at & 127)}` }
+  })
+  const nodes = [host.plan, ...others]
+  const items: { kind: string }[] = JSON.parse(objectsOf({ nodes, addresses: [] })).items
+  const of = (kind: string) => items.filter((item) => item.kind === kind)
+  const many = (make: (index: number) => unknown) => Array.from({ length: size.services }, (_, at) => make(at))
+  const api = new PlayedApi({
+    nodes: of('Node'),
+    pods: nodes.map(({ name, address }) => ({ spec: { nodeName: name }, status: { podIP: address } })),
+    ipaddresspools: of('IPAddressPool'),
+    l2advertisements: of('L2Advertisement'),
+    services: many(service),
+    endpointslices: many(slice),
+  })
+  const [home, port, watchPort] = [join(DIRECTORY, host.name), 7900 + nth, 7800 + nth]
+  mkdirSync(home)
+  writeFileSync(join(home, 'kubeconfig'), await api.listen(HERE, 6440 + nth))
+  writeFileSync(join(home, 'secretkey'), SECRET)
+  const ring = new PlayedRing({ real: host.plan, others, port, key: ringKey(Buffer.from(SECRET)) })
+  // Members in the network of the pool would get all addresses, so only a ring without any Service tells of it.
+  const networks = size.nodes > 3 && size.services === 0 ? [parseCidr('198.18.0.0/15') ?? assert.fail()] : []
+  await ring.open({ ...PLAIN_SPEAKER, watchPort, networks })
+  const flags = Object.entries({
+    kubeconfig: join(home, 'kubeconfig'),
+    'node-name': host.name,
+    'run-dir': join(home, 'run'),
+    'ml-bindaddr': host.plan.address,
+    'ml-bindport': port,
+    'ml-labels': 'component=speaker',
+    'ml-secret-key-path': home,
+    'l2-watch-port': watchPort,
+  }).map(([flag, value]) => `--${flag}=${value}`)
+  const speaker = new Program({ name: host.name, host, command: [LAUNCHER, 'speaker', ...flags] }, DIRECTORY)
+  await speaker.said('"msg":"ready"', 120_000)
+  await ring.begin()
+  await until(
+    () => ring.isWatched || undefined,
+    () => `Not all watches are up. ${speaker.describe()}`,
+  )
+  return { api, ring, speaker, url: `https://${HERE}:${6440 + nth}` }
+}
+
+/** Processor time of each program during the work, and the time that has passed. */
+async function during(programs: readonly Program[], work: () => Promise<void>) {
+  const [before, startMs] = [programs.map(({ pid }) => processorMs(pid)), performance.now()]
+  await work()
+  const usedMs = programs.map(({ pid }, at) => processorMs(pid) - (before[at] ?? 0))
+  return { usedMs, passedMs: performance.now() - startMs }
+}
+
+/** Resolves when the work of the start is over. A speaker that never rests shows in the figures. */
+async function calm(speaker: Program): Promise<void> {
+  for (let looks = 0; looks < 15; looks++) {
+    const { usedMs } = await during([speaker], () => sleep(2000))
+    if (usedMs.every((ms) => ms < CALM_MS)) return
+  }
+}
+
+/** Milliseconds in a second: the median of several, in some of which garbage of the start is still collected. */
+async function atRest(large: Program, small: Program): Promise<Beside> {
+  const seconds = []
+  while (seconds.length < 7) seconds.push(await during([large, small], () => sleep(1000)))
+  const shares = seconds.map(({ usedMs, passedMs }) => usedMs.map((ms) => (1000 * ms) / passedMs))
+  return { ms: median(shares.map(([ms = 0]) => ms)), besideMs: median(shares.map(([, ms = 0]) => ms)) }
+}
+
+async function comesAndGoes(api: PlayedApi, index: number): Promise<void> {
+  const steps = [
+    () => api.service('ADDED', { ...service(index), status: { loadBalancer: {} } }),
+    () => api.slice('ADDED', slice(index)),
+    () => api.service('MODIFIED', service(index)),
+    () => api.service('DELETED', service(index)),
+    () => api.slice('DELETED', slice(index)),
+  ]
+  for (const step of steps) await sleep(EVENT_MS).then(step)
+}
+
+/** A Pod of one of 50 Services without a load balancer moves. */
+async function podMoves(api: PlayedApi, nth: number): Promise<void> {
+  await sleep(EVENT_MS)
+  api.slice('MODIFIED', { ...slice(2 * SERVICES + (nth % 50)), endpoints: slice(nth).endpoints })
+}
+
+/** The time until the speaker has written all about its third of 2,000 new Services. */
+async function writing({ api, speaker }: Cluster): Promise<number> {
+  const [startMs, before] = [performance.now(), api.writes]
+  for (let index = 0; index < 2000; index++) api.service('ADDED', service(index))
+  for (let index = 0; index < 2000; index++) api.slice('ADDED', slice(index))
+  // Two requests for each status object, and the events.
+  const isDone = () => api.writes - before > 1200 && performance.now() - api.writtenMs > 500
+  await until(
+    () => isDone() || undefined,
+    () => `There were ${api.writes} writes. ${speaker.describe()}`,
+    120_000,
+  )
+  return api.writtenMs - startMs
+}
+
+async function measure({ api, ring, speaker, url }: Cluster, empty: Cluster, small: Cluster): Promise<Costs> {
+  const command = [process.execPath, join(import.meta.dirname, 'thousand-reader.ts'), url]
+  const reader = new Program({ name: 'reader', command }, DIRECTORY)
+  await reader.said('ready')
+  await calm(speaker)
+  const rest = await atRest(speaker, small.speaker)
+  /** Of one step, without what the speaker uses at rest. */
+  const each = async (count: number, step: (nth: number) => Promise<unknown>, other = reader): Promise<Beside> => {
+    const { usedMs, passedMs } = await during([speaker, other], async () => {
+      for (let nth = 0; nth < count; nth++) await step(nth)
+      await sleep(1100) // what was put off is done by then
+    })
+    const [ms = 0, besideMs = 0] = usedMs
+    const restMs = (rest.ms * passedMs) / 1000
+    return { ms: (ms - restMs) / count, besideMs: (besideMs - (other === reader ? 0 : restMs)) / count }
+  }
+  const costs = {
+    rest,
+    service: await each(40, (nth) => comesAndGoes(api, SERVICES + nth)),
+    slice: await each(200, (nth) => podMoves(api, nth)),
+  }
+  const written = writing(small)
+  const both = await each(REPLACED, (nth) => Promise.all([ring.replace(nth), empty.ring.replace(nth)]), empty.speaker)
+  const replaced = { ms: both.besideMs, besideMs: costs.slice.besideMs }
+  const writtenMs = await written
+  assert(ring.isWatched && !speaker.hasEnded, speaker.describe())
+  const residentKb = /VmRSS:\s*(\d+)/.exec(readFileSync(`/proc/${speaker.pid}/status`, 'utf8'))?.[1]
+  for (const program of [speaker, empty.speaker, small.speaker, reader]) program.signal('SIGKILL')
+  return { ...costs, replaced, writtenMs, replannedMs: both.ms, residentMb: (1024 * Number(residentKb)) / 1e6 }
+}
+
+await settleIn()
+const [one, two, three] = await buildNetwork([1, 2, 3].map(hostPlan))
+assert(one && two && three)
+const own = ['link set lo up', `address add ${HERE}/24 dev switch`, 'route add local 172.16.0.0/12 dev lo']
+await run(['ip', '-batch', '-'], own.join('\n'))
+const [large, empty, small] = await Promise.all([
+  openCluster(one, 1, { nodes: 1000, services: SERVICES }),
+  openCluster(two, 2, { nodes: 1000, services: 0 }),
+  openCluster(three, 3, { nodes: 3, services: 0 }),
+])
+process.stdout.write(JSON.stringify(await measure(large, empty, small)), () => process.exit())

@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * What a cluster of a thousand nodes costs one real speaker, in processor time. Events are compared with a program that
+ * only reads and parses the same events in the same run (thousand-reader.ts), and rest with a speaker among three.
+ */
+import { join } from 'node:path'
+import { runScript } from '../lab/failover-sandbox.ts'
+import { bundledLauncher } from './failover-run.ts'
+import type { Figure } from './figure.ts'
+import type { Beside, Costs } from './thousand-scene.ts'
+
+const NAME = '1,000 nodes'
+
+export async function bench(): Promise<readonly Figure[]> {
+  const output = await runScript([join(import.meta.dirname, 'thousand-scene.ts'), await bundledLauncher()])
+  const { rest, service, slice, replaced, replannedMs, residentMb, writtenMs }: Costs = JSON.parse(output)
+  return [
+    ratio('a Service of another node comes and goes, against a bare reader', service, 2.4),
+    ratio('an EndpointSlice of a Service without a load balancer changes, against a bare reader', slice, 2),
+    ratio('a second at rest, against 3 nodes', rest, 1.5),
+    ratio('a speaker is replaced, no Services, against one event of a bare reader', replaced, 300),
+    { name: `${NAME}: a speaker is replaced, 10,000 Services`, value: replannedMs, unit: 'ms', bound: null },
+    { name: `${NAME}: speaker with 10,000 Services, RSS`, value: residentMb, unit: 'MB', bound: 120 },
+    { name: '3 nodes: status objects and events of 2,000 new Services', value: writtenMs / 1000, unit: 's', bound: 15 },
+  ]
+}
+
+function ratio(name: string, { ms, besideMs }: Beside, bound: number): Figure {
+  const note = `${ms.toFixed(2)} ms against ${besideMs.toFixed(2)} ms`
+  return { name: `${NAME}: ${name}`, value: ms / besideMs, unit: '', bound, note }
+}
