@@ -35,7 +35,7 @@ const sum = async (name: 'found' | 'passed') =>
 async function circling(address: string): Promise<number> {
   const counting = 'chain through { type filter hook forward priority 0; udp dport 9 counter; udp dport 10 counter; }'
   await nft('router', `flush ruleset\ntable inet count { ${counting}; }`)
-  const socket = createSocket(address.includes(':') ? 'udp6' : 'udp4')
+  const socket = createSocket(address.includes(':') ? 'udp6' : 'udp4').unref()
   for (let sent = 0; sent < 20; sent++) socket.send('?', 9, address)
   socket.send('the last', 10, address)
   let before: string | undefined
@@ -80,6 +80,7 @@ test('without the rules, 20 packets make 640; the rule of the BGP guide ends tha
 test('connections that were open before the program started survive a move to each node, and count once', async () => {
   const sockets = await openAt(1, 10)
   await Promise.all(writers.map((writer) => writer.restart()))
+  await first.tell() // alone, because the first rules make the kernel load its modules
   assert.equal(await sum('found'), 0)
   for (const node of [4, 3, 2, 1, 2]) {
     await moveTo(node)

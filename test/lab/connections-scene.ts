@@ -34,6 +34,14 @@ export const inside = (host: string, ...command: readonly string[]) => ['ip', 'n
 export const nft = (host: string, script: string) => run(inside(host, 'nft', '-f', '-'), script)
 export const listed = (host: string, ...what: readonly string[]) => run(inside(host, 'nft', 'list', ...what))
 
+const endings: (() => void)[] = []
+
+function start(host: string, command: readonly string[]): Program {
+  const program = new Program({ name: host, command: inside(host, ...command) }, DIRECTORY)
+  endings.push(() => program.signal('SIGKILL'))
+  return program
+}
+
 /** The nodes are a ring: each asks the next one. */
 export function listOf(node: number): ConnectionList {
   const next = (node % NODES.length) + 1
@@ -55,6 +63,7 @@ export class Writer {
     this.host = `node-${node}`
     this.socketPath = join(DIRECTORY, `${node}.sock`)
     this.#list = listOf(node)
+    endings.push(() => this.#rules?.close())
   }
 
   get program(): Program {
@@ -69,8 +78,7 @@ export class Writer {
   async restart(command: readonly string[] = [PROGRAM], rights = '-all,+net_admin'): Promise<void> {
     this.#program?.signal('SIGKILL')
     await this.#program?.ended()
-    const limited = inside(this.host, 'setpriv', '--bounding-set', rights, ...command, `--socket=${this.socketPath}`)
-    this.#program = new Program({ name: this.host, command: limited }, DIRECTORY)
+    this.#program = start(this.host, ['setpriv', '--bounding-set', rights, ...command, `--socket=${this.socketPath}`])
     await this.#program.said('waiting for the list', PATIENCE_MS)
   }
 
@@ -176,10 +184,7 @@ async function buildNode(node: number, uplink: string): Promise<void> {
   const own = addressed('eth0', `10.244.${node}.2/24`, `fd02:${node}::2`)
   await configure(`pod-${node}`, [...own, ...routed(`10.244.${node}.1`, `fd02:${node}::1`)])
   await nft(`node-${node}`, proxyRules(node))
-  await new Program({ name: `pod-${node}`, command: inside(`pod-${node}`, PEER, 'echo') }, DIRECTORY).said(
-    'ready',
-    PATIENCE_MS,
-  )
+  await start(`pod-${node}`, [PEER, 'echo']).said('ready', PATIENCE_MS)
 }
 
 export function proxyRules(node: number): string {
@@ -208,6 +213,7 @@ export async function openAt(node: number, each: number, addresses: readonly str
   await moveTo(node)
   const ends = addresses.flatMap((host) => [80, 81].map((port) => ({ host, port, noDelay: true })))
   const sockets = ends.flatMap((end) => Array.from({ length: each }, () => connect(end).on('error', () => {})))
+  endings.push(() => close(sockets))
   assert.equal(await broken(sockets), 0)
   return sockets
 }
@@ -239,7 +245,8 @@ export async function eventually(what: string, holds: () => boolean | Promise<bo
   )
 }
 
-/** Ends a script whose tests are done: the Pods would keep the process alive. */
+/** Ends all programs and sockets, so that the process can end by itself, with the verdict of its tests. */
 export function leave(): void {
-  setImmediate(() => process.exit())
+  for (const end of endings.splice(0)) end()
+  process.channel?.unref() // to the launcher of the sandbox
 }
