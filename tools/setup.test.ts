@@ -86,7 +86,7 @@ test('what only the tests need is asked for by the tests alone', () => {
   assert.equal(setup({ has: NEEDED, uid: 1000, aptGet: '' }, 'demo').status, 0)
   const { stderr } = setup({ has: NEEDED, uid: 1000, aptGet: '' }, 'test')
   // Which of the cluster's files this machine has is not the question.
-  const cluster = 'util-linux openssl binutils containerd runc( containernetworking-plugins)?'
+  const cluster = 'util-linux openssl binutils containerd runc conntrack( containernetworking-plugins)?'
   const images = 'binutils iputils-ping netcat-openbsd tcpdump'
   const release = 'binutils git gcc-\\S+ libc6-dev-\\S+-cross qemu-user'
   const routers = 'frr gobgpd exabgp openbgpd arping keepalived nginx( libnginx-mod-stream)? faketime'

@@ -117,10 +117,11 @@ export class ClusterNode {
     )
   }
 
-  /** Boots after `powerOff`: the images are still there, and no rule of nftables is. */
+  /** Boots after `powerOff`: the images are still there, and no rule of nftables and no connection is. */
   async powerOn(): Promise<void> {
     this.#running = []
     await this.host.run(['nft', 'flush', 'ruleset'])
+    await this.host.run(['conntrack', '--flush'])
     await run(['ip', 'link', 'set', this.name, 'up'])
     const log = this.#file('containerd.log')
     rmSync(log)

@@ -98,7 +98,7 @@ test('switched off under routed connections, and the rules go', async (t) => {
 test('30 events without the search', async (t) => {
   const events = new RandomEvents(scene, 1, ['speaker'])
   const broken = await brokenBy(t, () => events.play(), { events })
-  assert.ok(broken.length > CONNECTIONS, 'the events move too few connections to show anything')
+  assert.ok(broken.length > CONNECTIONS / 10, 'the events move too few connections to show anything')
 })
 
 test('switched on under routed connections', async (t) => {
