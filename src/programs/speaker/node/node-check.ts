@@ -48,7 +48,7 @@ export class NodeCheck {
     const { clock } = this.#options
     this.#timer?.cancel()
     this.#dueMs = dueMs
-    this.#timer = clock.after(Math.ceil(dueMs - clock.monotonicMs()), () => this.#look())
+    this.#timer = clock.after(Math.max(0, Math.ceil(dueMs - clock.monotonicMs())), () => this.#look())
   }
 
   #look(): void {
