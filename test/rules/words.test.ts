@@ -29,3 +29,5 @@ function assertFit(half: readonly string[]): void {
 }
 
 test('the pages to read have at most 17,500 words', () => assertFit(pages.filter((path) => !TO_LOOK_UP.has(path))))
+
+test('the pages to look up have at most 17,500 words', () => assertFit(pages.filter((path) => TO_LOOK_UP.has(path))))

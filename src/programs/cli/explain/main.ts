@@ -78,8 +78,8 @@ function adviceOn(word: string, known: readonly string[]): string {
 }
 
 /**
- * The sections of docs/errors.md, which stands beside the bundle, by code: paragraphs of Markdown, without links and the
- * examples of messages. Empty where the bundle was copied alone.
+ * The sections of docs/errors.md, which stands beside the bundle, by code: paragraphs of Markdown, without links.
+ * Empty where the bundle was copied alone.
  */
 export function readErrorPage(): ReadonlyMap<string, readonly string[]> {
   const path = PLACES.find((place) => existsSync(place))
@@ -95,7 +95,7 @@ export function sectionsOf(page: string): ReadonlyMap<string, readonly string[]>
     const paragraphs = section.split(/\n{2,}/).map((text) => text.trim().replaceAll(/\[([^\]]+)\]\([^)]+\)/g, '$1'))
     sections.set(
       code,
-      paragraphs.slice(1).filter((text) => text !== '' && !text.startsWith('>') && !/^\*[^*]+\*$/.test(text)),
+      paragraphs.slice(1).filter((text) => text !== '' && !/^\*[^*]+\*$/.test(text)),
     )
   }
   return sections

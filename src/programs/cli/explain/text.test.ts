@@ -36,7 +36,7 @@ const FULL: ExplainDocument = {
 const plain = { width: 72, paint: (_: unknown, text: string) => text }
 
 test('the answer comes first, then what helps, then why', () => {
-  const text = textOf(FULL, ['The pools have no free address.', '**Fix:** Add a range\nto the pool.'], plain)
+  const text = textOf(FULL, ['The pools have no free address.', 'Add a range\nto the pool.'], plain)
   assert.equal(
     text,
     `service default/web: it has no address: no available IPs: pool lan is
@@ -60,23 +60,22 @@ WHAT HAPPENED
 ABOUT poolExhausted
   The pools have no free address.
 
-  Fix: Add a range to the pool.
+  Add a range to the pool.
 `,
   )
 })
 
-test('sections of the page about errors: without examples and headings', () => {
-  const page =
-    '# A\n\n## `one`\n\nText.\n\n> an example\n\n**Fix:** Do it.\n\n*IPAddressPool*\n\n## `two`\n\nMore.\n\n# B\n\nB.\n'
+test('sections of the page about errors: without headings', () => {
+  const page = '# A\n\n## `one`\n\nText.\n\nDo it.\n\n*IPAddressPool*\n\n## `two`\n\nMore.\n\n# B\n\nB.\n'
   assert.deepEqual(
     [...sectionsOf(page)],
     [
-      ['one', ['Text.', '**Fix:** Do it.']],
+      ['one', ['Text.', 'Do it.']],
       ['two', ['More.']],
     ],
   )
 })
 
 test('the page of a checkout is found', () => {
-  assert.match(readErrorPage().get('poolExhausted')?.join(' ') ?? '', /Fix/)
+  assert.match(readErrorPage().get('poolExhausted')?.join(' ') ?? '', /no free address\. Add a range/)
 })

@@ -35,7 +35,7 @@ export function aboutCode(code: string, section: readonly string[], { width, pai
       const items = itemsOf(text).map((item) => wrapped(item, { width, indent: 4 }))
       return items.map((lines) => `  - ${lines.join('\n').trimStart()}`).join('\n')
     }
-    return wrapped(text.replaceAll('\n', ' ').replace(/^\*\*(\w+:)\*\*/, '$1'), { width, indent: 2 }).join('\n')
+    return wrapped(text.replaceAll('\n', ' '), { width, indent: 2 }).join('\n')
   })
   return `${paint('title', `ABOUT ${code}`)}\n${paragraphs.join('\n\n')}\n`
 }
