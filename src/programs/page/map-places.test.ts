@@ -31,6 +31,8 @@ const STATUS: StatusDocument = {
   configured: true,
   heldBack: [],
   warnings: [],
+  findings: [],
+  unchecked: [],
   nodes: [node('n2', { ready: false }), node('n1')],
   pools: [],
   services: [
