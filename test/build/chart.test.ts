@@ -28,11 +28,12 @@ for (const [file, text] of keptOutputs()) {
   })
 }
 
+const withLayer2 = (values: string) =>
+  render(`{speaker: {layer2: {${values}}}}`, '--show-only', 'templates/speaker.yaml')
+
 test('the values of speaker.layer2 become flags, and a wrong failback is refused', () => {
-  const speaker = (values: string) =>
-    render(`{speaker: {layer2: {${values}}}}`, '--show-only', 'templates/speaker.yaml')
-  assert.match(speaker('failback: 10m, evenSpread: true'), /- --l2-failback=10m\n +- --l2-even-spread\n/)
-  assert.throws(() => speaker('failback: never'), /failback/)
+  assert.match(withLayer2('failback: 10m, evenSpread: true'), /- --l2-failback=10m\n +- --l2-even-spread\n/)
+  assert.throws(() => withLayer2('failback: never'), /failback/)
 })
 
 test('helm lint has no complaint', () => {
