@@ -23,6 +23,15 @@ for (const [what, settings] of OTHERS) {
   })
 }
 
+test('a speaker that restarts with another key hears of the other ring within seconds', async () => {
+  const cluster = await SpeakerCluster.of({ nodes: 3 }, OURS)
+  await cluster.terminate(cluster.node(2))
+  await cluster.advance(1_000)
+  const { log } = await cluster.restart(2, { key: new Uint8Array(32).fill(8) })
+  await cluster.advance(5_000)
+  assert.equal(log.filter(({ event }) => event === 'otherRing').length, 1)
+})
+
 test('with the same key they are one ring, and a crash is found as without one', async () => {
   const cluster = await SpeakerCluster.of({ nodes: 3 }, OURS)
   const record = cluster.record()
