@@ -31,7 +31,8 @@ export function sessionRows(
 ): readonly SessionRow[] {
   const dead = deadAmong(nodes)
   const missed = states.flatMap((state) => {
-    const names = unreachedIn(textAt(conditionOf(state, `${CONDITION_PREFIX}speakerUnreached`), 'message'))
+    const sentence = textAt(conditionOf(state, `${CONDITION_PREFIX}speakerUnreached`), 'message')
+    const names = sentence.includes('another key') ? [] : unreachedIn(sentence)
     return dead.has(writerOf(state)) ? [] : names.map((name) => ({ name, by: writerOf(state) }))
   })
   const mute = new Set(missed.map(({ name }) => name)).difference(new Set(missed.map(({ by }) => by))).union(dead)

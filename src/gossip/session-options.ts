@@ -48,6 +48,8 @@ export type GossipListener = Readonly<{
   onNamesake?(namesake: Namesake): void
   /** The `detour` of a live member has changed. */
   onDetour?(member: MemberView): void
+  /** Somebody has sent something by TCP that cannot be read. Any stranger can cause this. */
+  onUnreadable?(): void
   hasProofOfLife(name: string): boolean
   /** Asked when a suspect would be dead, and every 3 s as long as the answer is true. */
   hasFreshProof?(member: MemberView): boolean

@@ -75,7 +75,10 @@ export class Participant {
       isHidden,
       states: () => this.members.all().flatMap((member) => (member === self && isHidden() ? [] : stateOf(member))),
       onStates: (states) => this.#merge(states),
-      onDrop: (why) => this.drops[why]++,
+      onDrop: (why) => {
+        this.drops[why]++
+        this.listener?.onUnreadable?.()
+      },
       onCrowd: (from) =>
         this.#complain('connections to the port of the ring are more than there is room for', { details: { from } }),
     })

@@ -8,7 +8,7 @@ import type { Clock, Timer } from '../../../lib/clock.ts'
 const GATHER_MS = 2500
 /** A finding has to last this long: while speakers start or stop, they miss each other for a while. */
 const LASTS_MS = 7500
-/** With another message, these findings are about other speakers, and their time begins again. */
+/** With other names before the advice, these findings are about other speakers, and their time begins again. */
 const ABOUT_OTHERS: ReadonlySet<string> = new Set<NodeCode>(['speakerUnreached', 'speakerUnwatched'])
 /** No event tells when these end, so the node is looked at again while one of them lasts. */
 const SILENT_ENDS: ReadonlySet<string> = new Set<NodeCode>(['reversePathFilter', 'bgpPortTaken', 'speakerUnwatched'])
@@ -69,5 +69,5 @@ export class NodeCheck {
 }
 
 function keyOf({ code, message }: Finding): string {
-  return ABOUT_OTHERS.has(code) ? message : code
+  return ABOUT_OTHERS.has(code) ? (message.split(';')[0] ?? '') : code
 }

@@ -16,6 +16,8 @@ const AGAIN_LATER_MS = 60_000
 const ASKED_AT_ONCE = 8
 /** A live speaker has answered by then. The next ones are asked while the missing answers may still come. */
 const PATIENCE_MS = 250
+/** Searches that unreadable messages may cause within AGAIN_LATER_MS. */
+const MOST_PROVOKED = 3
 
 export type RingSearchOptions = Readonly<{
   node: string
@@ -36,6 +38,8 @@ export class RingSearch {
   /** Number of unreadable messages, as last counted. */
   #unread = 0
   #toldUnread = false
+  /** When unreadable messages have last caused searches, the latest first. */
+  #provokedMs: readonly number[] = []
   #next: Timer | undefined
   #stopped = false
 
@@ -80,6 +84,18 @@ export class RingSearch {
     const known = members.filter((member) => isLive(member) || member.state === 'left')
     const taken = new Set(known.map(({ address }) => address))
     return this.#places.flatMap(({ address }) => (taken.has(address) ? [] : [address]))
+  }
+
+  /**
+   * Whether an unreadable message may cause a search now. A speaker with another key gets no answer, so it learns of our
+   * ring only from our search.
+   */
+  mayAnswerUnreadable(): boolean {
+    const nowMs = this.#options.clock.monotonicMs()
+    const recent = this.#provokedMs.filter((atMs) => nowMs - atMs < AGAIN_LATER_MS)
+    if (recent.length >= MOST_PROVOKED || nowMs - (recent[0] ?? -Infinity) < 1000) return false
+    this.#provokedMs = [nowMs, ...recent]
+    return true
   }
 
   /** Whether speakers are missing while messages arrive that cannot be read. */

@@ -131,6 +131,9 @@ export class Ring {
     gossip.listen({
       onChange: (member) => this.#heard(member),
       onAccused: (from) => this.#accused(from),
+      onUnreadable: () => {
+        if (this.#joined && this.#search.mayAnswerUnreadable()) this.seek()
+      },
       onNamesake: (namesake) => {
         if (!this.#leaving) this.#name.told(namesake)
       },
