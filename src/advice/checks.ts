@@ -131,6 +131,7 @@ export const CHECKS: readonly Check[] = [
   byRule('pools have addresses that nobody else uses, and are advertised', poolWarnings),
   onNodes('configuration', 'pools for Layer 2 are in a network of the nodes', 'poolOutsideNetworks'),
   onNodes('configuration', 'pools for BGP are in no network of the nodes', 'poolInsideNetwork'),
+  { group: 'configuration', title: 'all AddressReservations can be used', find: findUnusable },
   byRule('advertisements have pools and peers', advertisementWarnings),
   byRule('selectors match the Nodes that they are meant for', selectorWarnings),
   ofServices('no other load balancer writes the same Services', ({ code }) => code === OTHER_LOAD_BALANCER),
@@ -180,6 +181,13 @@ function ofServices(title: string, isMeant: (row: ServiceRow) => boolean): Check
 
 function byRule(title: string, rule: CheckRule): Check {
   return { group: 'configuration', title, find: ({ subject }) => problemFindings(rule(subject), subject) }
+}
+
+function findUnusable({ overview: { promised = [] } }: Snapshot): readonly Finding[] {
+  return promised.flatMap(({ name, refusal }) => {
+    const known = { code: 'invalidReservation', severity: 'error', concerns: [`AddressReservation ${name}`] } as const
+    return refusal === '' ? [] : findingIn(refusal, known)
+  })
 }
 
 function findSessionsDown({ overview, subject }: Snapshot): readonly Finding[] {

@@ -36,6 +36,8 @@ export type Overview = Readonly<{
   warnings: readonly Problem[]
   nodes: readonly NodeRow[]
   pools: readonly PoolRow[]
+  /** Reserved addresses, then kept ones; absent if there are none. */
+  promised?: readonly PromisedRow[]
   /** All Services of type LoadBalancer that this load balancer handles. */
   services: readonly ServiceRow[]
   /** BGP sessions, as the speakers report them. */
@@ -140,6 +142,17 @@ export type PoolRow = Readonly<{
   ipv6: PoolFill | null
   /** The addresses that new Services get next, up to three of each family. Only the leader knows them. */
   next?: readonly string[]
+}>
+
+/** An AddressReservation, or the addresses that are kept for a deleted Service. */
+export type PromisedRow = Readonly<{
+  /** Name of the AddressReservation. */
+  name: string
+  addresses: readonly string[]
+  /** For whom, and until when: `kept for shop/web until …`. */
+  what: string
+  /** Why the reservation cannot be used; '' if it can. */
+  refusal: string
 }>
 
 export type PoolFill = Readonly<{

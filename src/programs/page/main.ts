@@ -48,13 +48,13 @@ function draw(): void {
   const selection = selected()
   const words = search instanceof HTMLInputElement ? search.value : ''
   const rows = found(now.services, words)
-  const { pools, services, conflicts } = now
+  const { pools, services, conflicts, promised } = now
   redraw(placeOf('summary'), summaryOf(now), () => [summaryOf(now)])
   redraw(placeOf('found'), [words, rows.length], () => [words === '' ? '' : `${count(rows.length, 'Service')} found`])
   redraw(placeOf('service-list'), rows, () => serviceList(rows))
   const map = mapOf(now, selection)
   redraw(placeOf('map-drawing'), map, () => mapDrawing(map))
-  redraw(placeOf('pool-list'), [pools, services, conflicts], () => poolGrids(now))
+  redraw(placeOf('pool-list'), [pools, services, conflicts, promised], () => poolGrids(now))
   redraw(placeOf('move-list'), [moves, selection], () => moveList(moves, selection, now))
   drawAnswer(now, selection)
   for (const link of document.querySelectorAll('a[aria-current]')) link.removeAttribute('aria-current')

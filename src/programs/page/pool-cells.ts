@@ -1,12 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the squares of a pool stand for: an address each, or a range of them where the pool is large. */
 
-import { type ConflictRow, isTrouble, type PoolRow, type ServiceRow } from '../../advice/status-document.ts'
+import {
+  type ConflictRow,
+  isTrouble,
+  type PoolRow,
+  type PromisedRow,
+  type ServiceRow,
+} from '../../advice/status-document.ts'
 import { type Family, formatIp, parseIp } from '../../lib/ip.ts'
 import { parseCidr, type Range, rangeOf } from '../../lib/prefix.ts'
 import { linkTo } from './selection.ts'
 
-export type CellState = 'free' | 'used' | 'shared' | 'trouble' | 'conflict' | 'never'
+export type CellState = 'free' | 'used' | 'shared' | 'trouble' | 'conflict' | 'never' | 'promised'
 
 export type PoolCell = Readonly<{
   state: CellState
@@ -26,14 +32,21 @@ const MOST_RANGES = 128n
 /** Of larger blocks only the addresses in use are shown. */
 const MOST_DIVIDED = 1n << 20n
 
-/** An address in use. */
-type Held = Readonly<{ bits: bigint; ip: string; services: readonly ServiceRow[]; isDisputed: boolean }>
+/** An address in use, or one that waits for a Service: `promise` says for which. */
+type Held = Readonly<{
+  bits: bigint
+  ip: string
+  services: readonly ServiceRow[]
+  isDisputed: boolean
+  promise?: string
+}>
 export type AddressesInUse = Readonly<Record<Family, readonly Held[]>>
 
 /** All addresses in use, sorted by number. */
 export function heldAddresses(
   services: readonly ServiceRow[],
   conflicts: readonly ConflictRow[] | null,
+  promised: readonly PromisedRow[] = [],
 ): AddressesInUse {
   const disputed = new Set(conflicts?.flatMap(({ message }) => message.split(/[\s,;]+/)))
   const pairs = services.flatMap((row) => row.addresses.map((ip) => [ip, row] as const))
@@ -42,6 +55,12 @@ export function heldAddresses(
     const parsed = parseIp(ip)
     const rows = own.map(([, row]) => row)
     if (parsed) found[parsed.family].push({ bits: parsed.bits, ip, services: rows, isDisputed: disputed.has(ip) })
+  }
+  const waiting = new Map(promised.flatMap(({ addresses, what }) => addresses.map((ip) => [ip, what] as const)))
+  for (const [ip] of pairs) waiting.delete(ip)
+  for (const [ip, promise] of waiting) {
+    const parsed = parseIp(ip)
+    if (parsed) found[parsed.family].push({ bits: parsed.bits, ip, services: [], isDisputed: false, promise })
   }
   for (const list of [found.ipv4, found.ipv6]) list.sort((a, b) => (a.bits < b.bits ? -1 : 1))
   return found
@@ -83,7 +102,8 @@ function cellsIn(range: Range, { held, pool }: Content): readonly PoolCell[] {
   })
 }
 
-function cellOf({ ip, services, isDisputed }: Held): PoolCell {
+function cellOf({ ip, services, isDisputed, promise }: Held): PoolCell {
+  if (promise) return { state: 'promised', title: `${ip}: ${promise}`, href: linkTo('address', ip), fill: 1 }
   const names = services.map(({ service }) => service).join(', ')
   const [first] = services
   const href = services.length === 1 && first ? linkTo('service', first.service) : linkTo('address', ip)

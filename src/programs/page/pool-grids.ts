@@ -12,18 +12,20 @@ const SIGNS: Readonly<Record<CellState, string>> = {
   trouble: '✕',
   conflict: '!',
   never: '',
+  promised: '·',
 }
 const LEGEND: readonly (readonly [CellState, string])[] = [
   ['free', 'free'],
   ['used', 'in use'],
   ['shared', 'shared'],
+  ['promised', 'reserved or kept'],
   ['trouble', 'not announced or refused'],
   ['conflict', 'in conflict'],
 ]
 
-export function poolGrids({ pools, services, conflicts }: StatusDocument): readonly Child[] {
+export function poolGrids({ pools, services, conflicts, promised }: StatusDocument): readonly Child[] {
   if (pools.length === 0) return [faint('There is no IPAddressPool in use.')]
-  const held = heldAddresses(services, conflicts)
+  const held = heldAddresses(services, conflicts, promised)
   const legend = LEGEND.map(([state, word]) =>
     element('li', {}, square({ state, title: '', href: null, fill: 1 }), word),
   )

@@ -21,7 +21,7 @@ import { count, type ScreenSection, screenWith } from '../sections.ts'
 
 const FOLLOWS = '\nThe controller that answers does not lead and does not know who announces what.'
 const BAR_WIDTH = 20
-/** Services of several clusters that have a line of their own. */
+/** How many Services of several clusters, and how many reserved or kept addresses, have a line of their own. */
 const MOST_SHARED = 8
 
 /** The items of a section are the findings of the group with its title. */
@@ -39,6 +39,7 @@ export function screenOf(document: StatusDocument, layout: Layout): Printout {
     connections,
     nodes,
     pools,
+    promised,
     unchecked,
   ].flatMap((part) => part(document) ?? [])
   const others = [...groups].flatMap(([title, own]): Part | readonly Part[] => {
@@ -131,6 +132,16 @@ function pools({ pools: rows }: StatusDocument): Part {
   const width = Math.max(0, ...rows.map(({ name }) => name.length))
   const rest = rows.flatMap((row) => poolLines(row, width))
   return { title: 'POOLS', summary: rows.length === 0 ? 'none: create an IPAddressPool' : '', rest }
+}
+
+function promised({ promised: rows }: StatusDocument): Part | null {
+  if (!rows) return null
+  const told = rows
+    .slice(0, MOST_SHARED)
+    .map(({ addresses, what }) => `${addresses.join(' ') || 'no address yet'} is ${what}`)
+  const left = rows.length - MOST_SHARED
+  const rest = left > 0 ? [...told, `and ${left} more: -o json has all`] : told
+  return { title: 'ADDRESSES', summary: `${rows.length} reserved or kept`, rest }
 }
 
 function poolLines({ name, ipv4, ipv6 }: PoolRow, width: number): readonly string[] {

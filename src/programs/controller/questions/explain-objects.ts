@@ -25,15 +25,18 @@ export function explainAddress(ip: string, { view, status, heard }: Sources): Ex
   const pool = parsed && model?.poolIndex.find(parsed)
   const users = status.services.filter(({ addresses }) => addresses.includes(ip))
   const taken = view.taken().get(ip)
+  const promised = status.promised?.filter(({ addresses }) => addresses.includes(ip)) ?? []
+  const besides = [...(taken ? [taken] : []), ...promised.slice(0, MOST_SERVICES)].map(({ what }) => `; it is ${what}`)
   const where = pool ? `of pool ${pool.name}` : 'in no pool'
   const foreign = foreignFacts(view, (address) => address === ip)
   const holders = [...users.map(({ service }) => service), ...foreign.map(({ about }) => about)]
   const whose = holders.length === 0 ? 'no Service has it' : `${list(holders)} has it`
   return {
     ...QUIET,
-    answer: `it is ${where}, and ${whose}${taken ? `; it is ${taken.what}` : ''}`,
+    answer: `it is ${where}, and ${whose}${besides.join('')}`,
     concerns: [
       ...holders.map((key) => `Service ${key}`),
+      ...promised.map(({ name }) => `AddressReservation ${name}`),
       ...(pool && taken?.by === 'node' ? [`IPAddressPool ${pool.name}`] : []),
     ],
     steps: [

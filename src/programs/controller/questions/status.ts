@@ -47,6 +47,7 @@ import { misspeltIn, withBackends, worthALook } from './behind.ts'
 import { clashesIn } from './clashes.ts'
 import type { ClusterReader } from './cluster-reader.ts'
 import { occupiedIn, takenFlaw } from './occupied.ts'
+import { promisedRows } from './promised.ts'
 import { drainsOf } from './rehearsal.ts'
 
 export type StatusSources = Readonly<{
@@ -124,6 +125,7 @@ async function overviewOf(
   const services = serviceRows(view, announcers).map(heardIn(reports)).toSorted(troubleFirst)
   const look = lookSummary(reports, services)
   const held = heldBackParts(configuration)
+  const promised = promisedRows(view.promises)
   const blamed = new Set(held.flatMap(({ errors }) => errors))
   const nodes = nodeRows(view, { speakers, stalled, announcers })
   const connections = states && connectionsSummary(states, nodes)
@@ -141,6 +143,7 @@ async function overviewOf(
     sessions: sessions && sessionRows(sessions, nodes, states ?? []),
     conflicts: conflicts && ownConflicts(conflicts, services),
     ...(look && { look }),
+    ...(promised.length > 0 && { promised }),
     ...(connections && { connections }),
     globalServices: globalServices?.toSorted((a, b) => compareTexts(a.service, b.service)) ?? null,
   }
