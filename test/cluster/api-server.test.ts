@@ -22,7 +22,7 @@ after(async () => await server.stop())
 test('all CRDs are accepted, established, and served without a complaint', async () => {
   await applyCrds(server.client)
   const { items: crds } = await server.client.list(CRDS)
-  assert.equal(crds.length, 11)
+  assert.equal(crds.length, 12)
   for (const crd of crds) {
     const conditions = fieldAt(crd, 'status', 'conditions')
     assert.ok(Array.isArray(conditions))

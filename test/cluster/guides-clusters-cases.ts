@@ -33,7 +33,7 @@ for (const cluster of CLUSTERS) {
     assert.match(
       shown,
       new RegExp(
-        `^NAME +AUTO ASSIGN +AVOID BUGGY IPS +ADDRESSES +IN USE +FREE\n${pool} +true +false +\\["192\\.168\\.100\\.`,
+        `^NAME +AUTO ASSIGN +AVOID BUGGY IPS +ADDRESSES +IN USE +FREE +KEPT\n${pool} +true +false +\\["192\\.168\\.100\\.`,
       ),
     )
   })

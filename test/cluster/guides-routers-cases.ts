@@ -40,7 +40,7 @@ test('2.4, 2.5: two pools with eleven addresses each', async () => {
   await world.available({ 'development-pool': 11, 'production-pool': 11 })
   const { stdout } = await world.kubectl('get', 'ipaddresspools', '-n', 'metallb-system')
   assert.deepEqual(columns(stdout).slice(0, 3), [
-    ['NAME', 'AUTO ASSIGN', 'AVOID BUGGY IPS', 'ADDRESSES', 'IN USE', 'FREE'],
+    ['NAME', 'AUTO ASSIGN', 'AVOID BUGGY IPS', 'ADDRESSES', 'IN USE', 'FREE', 'KEPT'],
     ['development-pool', 'false', 'false', '["192.168.2.240-192.168.2.250"]', '0', '11'],
     ['production-pool', 'true', 'true', '["192.168.1.240-192.168.1.250"]', '0', '11'],
   ])

@@ -66,8 +66,8 @@ export function testWarnings(
       metadata,
       spec: { type: 'LoadBalancer', ports: [{ port: 80 }] },
     })
-    await eventually(async () => /^used .* 1 +3$/m.test(kubectl(server(), [...OURS, 'get', 'ipaddresspools']).stdout))
-    assert.match(kubectl(server(), [...OURS, 'get', 'ipaddresspools']).stdout, /^NAME .* ADDRESSES +IN USE +FREE$/m)
+    await eventually(async () => /^used .* 1 +3 *$/m.test(kubectl(server(), [...OURS, 'get', 'ipaddresspools']).stdout))
+    assert.match(kubectl(server(), [...OURS, 'get', 'ipaddresspools']).stdout, /^NAME .* ADDRESSES +IN USE +FREE +KEPT$/m)
     const warning = 'Warning: 1 Service loses its address with IPAddressPool used: default/user\n'
     await eventually(
       async () =>
