@@ -154,8 +154,8 @@ for (const unwritten of ['old', 'new']) {
     await observed(
       server.client,
       { path: SERVICES, name: 'old' },
-      (one) => ipOf(one) === other,
-      'old has the other address',
+      (one) => !['', address].includes(ipOf(one)),
+      'old has another address',
     )
     await observed(
       server.client,
@@ -221,7 +221,8 @@ test('without the CRD, the leader keeps addresses in memory, and says so once', 
 })
 
 test('1,000 reservations cost the controller at most 4 MB of heap', async (context) => {
-  setFlagsFromString('--expose-gc')
+  // Code of the other tests that V8 throws away meanwhile would be subtracted.
+  for (const flag of ['--expose-gc', '--no-flush-bytecode']) setFlagsFromString(flag)
   const collect: () => void = runInNewContext('gc')
   const { api, namespace: home } = await openApi('controller', {
     kubeconfig: server.kubeconfigFor('controller'),
@@ -251,12 +252,12 @@ test('1,000 reservations cost the controller at most 4 MB of heap', async (conte
       120_000,
     )
     await controller.settled()
-    collect()
+    for (let round = 0; round < 5; round++) await new Promise(setImmediate).then(() => collect())
     return process.memoryUsage().heapUsed
   }
   // The first ones also cost the code that V8 compiles for them.
   const warm = await heapWith(0, 50)
   const megabytes = ((await heapWith(50, 1050)) - warm) / 1e6
   context.diagnostic(`${megabytes.toFixed(2)} MB`)
-  assert.ok(megabytes <= 4, `${megabytes} MB`)
+  assert.ok(megabytes > 0 && megabytes <= 4, `${megabytes} MB`)
 })

@@ -67,7 +67,10 @@ export function testWarnings(
       spec: { type: 'LoadBalancer', ports: [{ port: 80 }] },
     })
     await eventually(async () => /^used .* 1 +3 *$/m.test(kubectl(server(), [...OURS, 'get', 'ipaddresspools']).stdout))
-    assert.match(kubectl(server(), [...OURS, 'get', 'ipaddresspools']).stdout, /^NAME .* ADDRESSES +IN USE +FREE +KEPT$/m)
+    assert.match(
+      kubectl(server(), [...OURS, 'get', 'ipaddresspools']).stdout,
+      /^NAME .* ADDRESSES +IN USE +FREE +KEPT$/m,
+    )
     const warning = 'Warning: 1 Service loses its address with IPAddressPool used: default/user\n'
     await eventually(
       async () =>
