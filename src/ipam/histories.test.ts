@@ -319,10 +319,10 @@ function secondOf(holder: Service, { before, last, cluster: { ledger } }: Turn):
   const { wanted } = requestOf(holder)
   const isFree = wanted.ok && wanted.ips.length === 0
   if (ips.length < 2 || holder.ipFamilyPolicy !== 'PreferDualStack' || !isFree) return undefined
-  const held = [...addressesOn(before.get(holder.key)), ...(last.get(holder.key) ?? [])]
+  const held = new Set([...addressesOn(before.get(holder.key)), ...(last.get(holder.key) ?? [])])
   const primary = holder.ipFamilies[0] ?? 'ipv4'
-  const first = ips.find((ip) => held.includes(ip)) ?? ips.find((ip) => parseIp(ip)?.family === primary)
-  return ips.find((ip) => ip !== first && !held.includes(ip))
+  const first = ips.find((ip) => held.has(ip)) ?? ips.find((ip) => parseIp(ip)?.family === primary)
+  return ips.find((ip) => ip !== first && !held.has(ip))
 }
 
 function assertFirst(turn: Turn): void {

@@ -72,22 +72,26 @@ export function parseReservation(object: KubeObject): Reservation {
   }
 }
 
+function wrongAt(field: string, message: string): Reservation['flaw'] {
+  return { field: `spec.${field}`, message }
+}
+
 function flawOf(spec: unknown): Reservation['flaw'] {
-  const flaw = (field: string, message: string) => ({ field: `spec.${field}`, message })
   const given = textsAt(spec, 'addresses')
   const wrong = given.find((text) => !parseIp(text))
-  if (wrong !== undefined) return flaw('addresses', `${quote(wrong)} is no IP address; write it as 192.0.2.10`)
+  if (wrong !== undefined) return wrongAt('addresses', `${quote(wrong)} is no IP address; write it as 192.0.2.10`)
   if (new Set(given.map((text) => parseIp(text)?.family)).size < given.length)
-    return flaw('addresses', 'two addresses are of the same family; write one address, or one of each family')
+    return wrongAt('addresses', 'two addresses are of the same family; write one address, or one of each family')
   if (given.length === 0 && textAt(spec, 'pool') === '')
-    return flaw('addresses', 'nothing is reserved; set spec.addresses or spec.pool')
+    return wrongAt('addresses', 'nothing is reserved; set spec.addresses or spec.pool')
   for (const field of ['service', 'takeFrom']) {
     const key = textAt(spec, field)
-    if (key !== '' && !SERVICE_KEY.test(key)) return flaw(field, `${quote(key)} names no Service; write NAMESPACE/NAME`)
+    if (key !== '' && !SERVICE_KEY.test(key))
+      return wrongAt(field, `${quote(key)} names no Service; write NAMESPACE/NAME`)
   }
   const from = textAt(spec, 'takeFrom')
   if (from !== '' && (given.length === 0 || ['', from].includes(textAt(spec, 'service'))))
-    return flaw('takeFrom', 'a move needs spec.addresses, and another Service in spec.service')
+    return wrongAt('takeFrom', 'a move needs spec.addresses, and another Service in spec.service')
   return null
 }
 
