@@ -46,7 +46,7 @@ test('status, explain address and the page show kept and reserved addresses, and
     'AddressReservation astray',
   ])
   assert.equal(
-    explainAddress('192.0.2.1', { ...sources, status }).answer,
+    explainAddress('192.0.2.1', { ...sources, status, history: { mentioning: () => [] } }).answer,
     `it is of pool p, and no Service has it; it is ${kept}`,
   )
   const cells = status.pools
