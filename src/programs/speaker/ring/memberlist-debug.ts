@@ -14,6 +14,8 @@ export type MembersDocument = Readonly<{
   /** Its settings as text (ringSettings); null without a member list. */
   settings: Readonly<Record<string, string | number>> | null
   members: readonly MemberRow[] | Generator<MemberRow>
+  /** The members that take part in the election here. A speaker that still starts does not. */
+  announcing?: readonly string[]
   leaders: readonly LeaderRow[] | Generator<LeaderRow>
 }>
 

@@ -27,7 +27,7 @@ export function membersDocument(
     return { name, address, port, state, incarnation, speaker, watch }
   })
   const byName = members.toSorted((a, b) => (a.name < b.name ? -1 : 1))
-  return { ring: true, settings: ringSettings(config), members: byName, leaders }
+  return { ring: true, settings: ringSettings(config), members: byName, announcing: [...view.members()], leaders }
 }
 
 /** Translates a state of RFC 5880. */
