@@ -126,7 +126,7 @@ const ROWS: [name: string, scene: Scene, fields: Fields, code: RefusalCode, word
     { pools: [one], later: [{ ...one, labels: { a: 'b' } }], others: [service('x')] },
     asks({ loadBalancerIPs: '192.0.2.0' }),
     'addressInUse',
-    /in use by default\/x/,
+    /belongs to default\/x/,
   ],
   ['an unknown pool, whatever is held back', { pools: [one], later: [two] }, from('x'), 'unknownPool', /^unknown/],
   ['an invalid request', { pools: [one], later: [six] }, asks({ loadBalancerIPs: 'x' }), 'invalidRequest', /^"x"/],
