@@ -2,6 +2,9 @@
 /**
  * A process on the client that keeps connections to lab/whole-cluster/echo.c open, asks on each twice a second, and opens
  * a new connection for each that ends. It takes ClientOrders as messages, and answers each with a ClientTally.
+ *
+ * It avoids a known limit (docs/guides/connections.md): a node whose conntrack has an old entry with the same ports does
+ * not ask for the connection. So it takes each port only once in some minutes, and never sends a SYN twice.
  */
 import { connect, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -45,13 +48,22 @@ const SILENT_MS = 20_000
 /** Clients open and close connections all the time, so that each node that announces gets some. */
 const TURNOVER = 0.02
 
+/** Less than the second after which the kernel repeats a SYN. */
+const CONNECT_MS = 700
+const PORTS = { first: 2000, count: 62_000 }
+
+/** By address, the number of connections so far. */
+const opened = new Map<string, number>()
 const lines = new Set<Line>()
 let wanted: Readonly<{ ips: readonly string[]; each: number }> = { ips: [], each: 0 }
 let tally: ClientTally = { answered: 0, endedWithPod: 0, broken: [] }
 let isSettling = false
 
 function open(ip: string): void {
-  const socket = connect({ host: ip, port: 80, noDelay: true })
+  const count = opened.get(ip) ?? 0
+  opened.set(ip, count + 1)
+  const socket = connect({ host: ip, port: 80, localPort: PORTS.first + (count % PORTS.count), noDelay: true })
+  setTimeout(() => socket.connecting && end(line), CONNECT_MS)
   const line: Line = { ip, socket, node: '', seen: '', openedMs: Date.now(), askedMs: Date.now(), heardMs: 0 }
   lines.add(line)
   socket.setEncoding('utf8').write('?')
