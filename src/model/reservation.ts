@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * AddressReservations: the one place that remembers who has or had an address (docs/dev/decisions/0024-addresses-that-stay.md).
+ * AddressReservations: the one place that remembers who has or had an address (docs/dev/decisions/0025-addresses-that-stay.md).
  * An administrator's object has a spec, and is a `Reservation`. The controller's own has only a status, and is an `AddressNote`.
  */
 import { formatIp, parseIp } from '../lib/ip.ts'

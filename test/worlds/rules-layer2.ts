@@ -77,10 +77,10 @@ export const LAYER2_RULES = [
     [
       'in-network',
       'a node without an address in the network of the address is no candidate where another one has one',
-      'isInNetwork ? preferring(able, isInNetwork) : able',
-      'able',
+      'isInNetwork?.(node) === false',
+      'false',
     ],
-    ['none-in-network', 'where no node has one, all are candidates', 'better.length > 0 ? better : nodes', 'better'],
+    ['none-in-network', 'where no node has one, all are candidates', 'let fewest = Infinity', 'let fewest = 0'],
     [
       'excluded',
       'nor is one with the label that excludes it from load balancers',
@@ -96,8 +96,8 @@ export const LAYER2_RULES = [
     [
       'local-node',
       'externalTrafficPolicy Local: a node without an endpoint is no candidate',
-      'if (serving && !serving.has(node))',
-      'if (false)',
+      "if (service.externalTrafficPolicy === 'Cluster')",
+      'if (true)',
     ],
     [
       'local-can-serve',
