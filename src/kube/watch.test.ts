@@ -134,3 +134,8 @@ test('at most 128 events wait', async () => {
   const { told } = await watch([...Array.from({ length: 130 }, (_, at) => later(8 + at)), 5000])
   assert.deepEqual(told.slice(-2), ['136@0', '137@1000'])
 })
+
+test('a large object does not wait, because waiting objects are not trimmed yet', async () => {
+  const { told } = await watch([later(8).replace('\n', `${' '.repeat(100_000)}\n`), 5000])
+  assert.deepEqual(told, ['8@0'])
+})

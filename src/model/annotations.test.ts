@@ -31,3 +31,21 @@ for (const [annotation, label, said] of CASES) {
     assert.match(found.map(({ message }) => message).join(), said ?? /^$/)
   })
 }
+
+const HOSTILE = {
+  'many keys': (at: number) => `mlb/loadBalanxxxxxxxx${at}`,
+  'long prefixes': (at: number) => `m${'lb'.repeat(120)}0/a${at}`,
+}
+for (const [name, keyAt] of Object.entries(HOSTILE)) {
+  test(`a tenant's labels with ${name} cost little more than others`, () => {
+    const costOf = (first: string) => {
+      const labels = Object.fromEntries(Array.from({ length: 3000 }, (_, at) => [first + keyAt(at), '']))
+      const start = process.cpuUsage()
+      unknownAnnotations({ annotations: {}, labels })
+      return process.cpuUsage(start).user
+    }
+    const least = (first: string) => Math.min(costOf(first), costOf(first), costOf(first))
+    const [hostile, harmless] = [least(''), least('x')]
+    assert.ok(hostile < 10 * harmless + 20_000, `${hostile} µs against ${harmless} µs`)
+  })
+}

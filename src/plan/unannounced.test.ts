@@ -125,6 +125,11 @@ test('one speaker of ours tells of each Service; without a member list, each doe
   assert.equal(tellers(nodes, 'default/web'), nodes.join())
 })
 
+test('a speaker on a lost node tells of no Service, because the leader would not listen', () => {
+  const known = world({ nodes: [node('a'), node('b', { isLost: true })] }, { speakers: new Set(NAMES) })
+  for (let at = 0; at < 20; at++) assert.ok(tellsOf(`default/web-${at}`, { world: known, node: 'a' }))
+})
+
 test('endpoints are worth a look only where an advertisement has nodes', () => {
   assert.equal(whyUnadvertised(service(), world({ nodes: NODES }))?.reason, 'noMatchingAdvertisement')
   assert.equal(whyUnadvertised(service(), world({ nodes: NODES, l2: [l2Ad([])] }))?.reason, 'noMatchingAdvertisement')

@@ -14,7 +14,7 @@ const BGP = { nodes, bgp: [bgpAd(BOTH)], peers: [peer('tor', BOTH)] }
 const LOCAL = { externalTrafficPolicy: 'Local' } as const
 const STRICT = { annotations: { [FLEET_PERMITS]: 'x' } }
 
-/** `down`: nodes without a session. The only endpoint is on node a. */
+/** `down`: nodes without a session. The only endpoint is on node a, whose speaker has `told` a reason. */
 type Scene = Readonly<{
   sketch: Sketch
   told?: Unannounced['reason']
@@ -26,6 +26,7 @@ type Scene = Readonly<{
 const ROWS: [name: string, Scene, expected: RegExp, requests: number][] = [
   ['no speaker has said anything yet', { sketch: L2 }, /^$/, 0],
   ['a speaker says why', { sketch: L2, told: 'noEndpoints' }, /^noEndpoints told$/, 0],
+  ['a speaker that is gone has left its reason', { sketch: L2, told: 'noEndpoints', running: ['b'] }, /^$/, 0],
   ['nothing advertises it', { sketch: { nodes }, told: 'noPeer' }, /^noMatchingAdvertisement .*; create an L2Adv/, 0],
   ['no speaker runs', { sketch: L2, running: [] }, /^speakerSilent no speaker runs on a and b, where default\/web/, 0],
   [
@@ -56,7 +57,7 @@ for (const [name, { sketch, told, down = [], running = BOTH, fields }, expected,
       api: { request: async () => (asked++, { items: [{ endpoints }] }) },
       speakers: { running: async () => new Map(running.map((one) => [one, { drainsOnCordon: false }])) },
       barred: { obstacle: async () => null },
-      told: told ? { reason: told, message: 'told' } : null,
+      told: (runs) => (told && runs('a') ? { reason: told, message: 'told' } : null),
       sessions: { all: down.map((one) => ({ node: one, peer: 'tor', why: '' })), isUnheard: down.length > 0 },
       world: world(sketch),
     })

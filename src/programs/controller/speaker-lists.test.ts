@@ -20,6 +20,10 @@ test('the latest word of a live speaker counts, and only differences are passed 
   const { lists, say, lost } = rig()
   assert.deepEqual([say('a', 'x, y: old'), say('a', 'x, z: old'), say('b', 'x: new')], [['x', 'y'], ['y', 'z'], ['x']])
   assert.deepEqual([lists.get('x'), lists.get('y')], ['new', undefined])
+  assert.equal(
+    lists.get('x', (node) => node === 'a'),
+    'old',
+  )
   lost.add('b')
   assert.deepEqual([lists.get('x'), [...lists.all().keys()]], ['old', ['x', 'z']])
 })

@@ -67,7 +67,7 @@ async function lead(api: MemoryObjects, clock = hasty()) {
           stop: () => {},
         }
       },
-      diagnose: async (_, __, words) => told.why ?? words.told,
+      diagnose: async (_, __, words) => told.why ?? words.told(() => true),
     },
   })
   await controller.start()
