@@ -56,18 +56,18 @@ export function sentenceFor({ message, fix }: Remedy): string {
   return fix === '' ? message : `${message}${BEFORE_COMMAND}${fix}`
 }
 
-/** By code, the commands with which our sentences end. */
+/** By code, the commands with which our sentences end. No name in them can be a flag. */
 const COMMANDS: Readonly<Record<string, RegExp>> = {
   mtuDiffers: /^ip link set dev [\w.@-]+ mtu \d+$/,
-  noEndpoints: /^kubectl uncordon [\w.-]+$/,
-  noLocalEndpoints: /^kubectl uncordon [\w.-]+$/,
+  noEndpoints: /^kubectl uncordon \w[\w.-]*$/,
+  noLocalEndpoints: /^kubectl uncordon \w[\w.-]*$/,
   nodeLabeledExcludeBalancers:
-    /^kubectl label node [\w.-]+ node\.kubernetes\.io\/exclude-from-external-load-balancers-$/,
+    /^kubectl label node \w[\w.-]* node\.kubernetes\.io\/exclude-from-external-load-balancers-$/,
   nodeWaits: /^kubectl metallb settle \w[\w.-]*$/,
-  nodeLeaving: /^kubectl metallb undrain [\w.-]+$/,
-  oldKind: /^kubectl delete crd [\w.-]+$/,
+  nodeLeaving: /^kubectl metallb undrain \w[\w.-]*$/,
+  oldKind: /^kubectl delete crd \w[\w.-]*$/,
   reversePathFilter: /^sysctl -w( net\.ipv4\.conf\.[\w/@-]+\.rp_filter=2)+$/,
-  speakersForbidden: /^kubectl label namespace [\w-]+ pod-security\.kubernetes\.io\/enforce=privileged$/,
+  speakersForbidden: /^kubectl label namespace \w[\w-]* pod-security\.kubernetes\.io\/enforce=privileged$/,
 }
 
 /**

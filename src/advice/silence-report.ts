@@ -5,14 +5,16 @@
  *
  *   metallb.io/unannounced   default/web, shop/cart: noEndpoints <service> has no endpoint that can serve
  */
+import { needsPermit } from '../model/fleet.ts'
 import type { AnnouncedService } from '../model/service.ts'
 import { SILENCE_REASONS } from '../plan/silence.ts'
-import { UNANNOUNCED_REASONS, type Unannounced } from '../plan/unannounced.ts'
+import { isIntended, type Unannounced } from '../plan/unannounced.ts'
 
 /** The code of the conditions (paged-conditions.ts). */
 export const UNANNOUNCED = 'unannounced'
 
-const REASONS = [...SILENCE_REASONS, ...UNANNOUNCED_REASONS]
+/** Those that speakers give. Only the leader may say `speakersForbidden`, whose command makes a namespace privileged. */
+const REASONS = [...SILENCE_REASONS, 'speakerSilent'] as const
 
 type Named = Pick<AnnouncedService, 'key' | 'ingress'>
 
@@ -21,10 +23,10 @@ export function silenceText({ reason, message }: Unannounced, service: Named): s
   return `${reason} ${message.replaceAll(service.key, '<service>').replaceAll(addressOf(service), '<address>')}`
 }
 
-/** Reads such a sentence; null for one with an unknown reason. */
-export function readSilence(text: string, service: Named): Unannounced | null {
+/** Reads such a sentence; null for a reason that no honest speaker gives for this Service. */
+export function readSilence(text: string, service: AnnouncedService): Unannounced | null {
   const reason = REASONS.find((one) => text.startsWith(`${one} `))
-  if (!reason) return null
+  if (!reason || (isIntended(reason) && !needsPermit(service))) return null
   const words = { '<service>': service.key, '<address>': addressOf(service) }
   const message = text
     .slice(reason.length + 1)
