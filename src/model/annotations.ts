@@ -33,8 +33,10 @@ export type UnknownAnnotation = Readonly<{ field: 'annotations' | 'labels'; key:
 
 /** Our prefixes, and what people make of them, such as `metalb.io/`. The chart's webhook for Services has the same. */
 const LIKE_OURS = /^m[a-z]*l[a-z-]*b[a-z.]*\//
-/** No valid key is longer. */
-const LONGEST_KEY = 317
+/** Ours have at most 20 characters. On a long one, the time of LIKE_OURS grows with the third power. */
+const LONGEST_PREFIX = 32
+/** Of the labels of a Service, and of its annotations. A tenant can write thousands, and each is compared with all of ours. */
+const MOST_COMPARED = 32
 
 /** Keys that look like our annotations and have no effect, the first `most`: misspelt ones, and labels in their place. */
 export function unknownAnnotations(
@@ -63,8 +65,9 @@ export function unknownAnnotations(
 
 function keysLikeOurs(map: Annotated['annotations']): readonly string[] {
   return Object.keys(map)
-    .filter((key) => LIKE_OURS.test(key.slice(0, LONGEST_KEY)))
+    .filter((key) => LIKE_OURS.test(key.slice(0, LONGEST_PREFIX)))
     .toSorted()
+    .slice(0, MOST_COMPARED)
 }
 
 /** Whether the key is a known annotation with the older prefix. */

@@ -5,6 +5,7 @@ import { type Backends, remarksOn, withPods } from '../../../advice/pods.ts'
 import type { ServiceRow } from '../../../advice/status-document.ts'
 import type { KubeObject } from '../../../lib/object.ts'
 import { unknownAnnotations } from '../../../model/annotations.ts'
+import type { Service } from '../../../model/service.ts'
 import type { ControllerView } from '../controller.ts'
 import type { ServiceEntry } from '../services.ts'
 
@@ -37,9 +38,18 @@ export function withBackends(row: ServiceRow, all: ReadonlyMap<string, Backends>
 
 /** Annotations and labels of our Services that look like ours and have no effect. */
 export function misspeltIn({ services }: ControllerView): readonly Finding[] {
-  return [...services.values()].flatMap(({ service }) => {
-    return (service.type === 'LoadBalancer' ? unknownAnnotations(service, 3) : []).map(({ message }): Finding => {
+  return [...services.values()].flatMap(({ service }) => (service.type === 'LoadBalancer' ? misspeltOf(service) : []))
+}
+
+/** The page asks all the time, and a tenant decides how many keys have to be compared. */
+const MISSPELT = new WeakMap<Service, readonly Finding[]>()
+
+function misspeltOf(service: Service): readonly Finding[] {
+  const found =
+    MISSPELT.get(service) ??
+    unknownAnnotations(service, 3).map(({ message }): Finding => {
       return { code: 'unknownAnnotation', severity: 'warning', message, fix: '', concerns: [`Service ${service.key}`] }
     })
-  })
+  MISSPELT.set(service, found)
+  return found
 }
