@@ -19,6 +19,8 @@ const GRACE_MS = 30_000
  * out the first one (seen with 1.34), so two may be missed.
  */
 const SILENCE_MS = 150_000
+/** An object waits untrimmed, and a tenant can make it large. */
+const MOST_WAITING_BYTES = 32_768
 const CHANGES: ReadonlySet<string> = new Set(['ADDED', 'MODIFIED', 'DELETED'])
 
 /** One line of a watch, unchecked. `type`: ADDED, MODIFIED, DELETED, BOOKMARK or ERROR. */
@@ -92,7 +94,8 @@ export class Watch {
       for await (const chunk of api.stream(this.#request)) {
         const lines = scanner.feed(chunk)
         // Events that arrive together are cheap as they are.
-        if (lines.length > 1) await this.#takeAll(lines.values().map(parseLine))
+        const isMuch = lines.length > 1 || lines.some(({ length }) => length > MOST_WAITING_BYTES)
+        if (isMuch) await this.#takeAll(lines.values().map(parseLine))
         else for (const event of lines.map(parseLine)) if (!this.#putOff(event)) await this.#takeAll([event])
       }
     } catch (thrown) {
