@@ -87,12 +87,19 @@ export type Teller = Site & Readonly<{ interfaces: ReadonlySet<string>; cards: r
  * whether another one lives, so each tells.
  */
 export function tellsOf(key: string, { world, node }: Site): boolean {
-  const tellers = TELLERS.get(world) ?? [...world.speakers].filter((name) => !world.unaware?.has(name)).toSorted()
+  const tellers = TELLERS.get(world) ?? tellersIn(world)
   TELLERS.set(world, tellers)
   return tellers.length === 0 || tellers[hash('sha256', key, 'buffer').readUInt32BE() % tellers.length] === node
 }
 
 const TELLERS = new WeakMap<World, readonly string[]>()
+
+/** The leader does not listen to the speaker of a lost node, unless all nodes seem lost. */
+function tellersIn({ speakers, unaware, model }: World): readonly string[] {
+  const ours = [...speakers].filter((name) => !unaware?.has(name)).toSorted()
+  const heard = ours.filter((name) => model.nodes.get(name)?.isLost === false)
+  return heard.length > 0 ? heard : ours
+}
 
 /**
  * What a speaker tells of a Service. Null: a node announces it, or the leader knows the reason from the configuration

@@ -292,7 +292,7 @@ export class Controller {
         const service = this.#services.get(key)?.service
         const { model } = this.#configuration
         if (!service || !model) throw new Fault({ code: 'unknown' }, `${key} is not known yet`)
-        const told = readSilence(this.#silences.get(key) ?? '', service)
+        const told: SpeakerWords['told'] = (runs) => readSilence(this.#silences.get(key, runs) ?? '', service)
         return unlessHeldBack(await diagnose(service, model, { told, sessions }), service, this.#configuration)
       },
       write: (key, condition) => this.#term?.announced(key, condition),

@@ -14,12 +14,17 @@ import type { Configuration } from '../daemon/configuration.ts'
 import { obstacleTo } from '../daemon/held-back.ts'
 import type { SessionsDown } from './announcers.ts'
 import type { BarredSpeakers } from './barred-speakers.ts'
-import type { SpeakerSurvey } from './speaker-survey.ts'
+import type { RunningSpeakers, SpeakerSurvey } from './speaker-survey.ts'
 
 const SERVICE_LABEL = 'kubernetes.io/service-name'
+/** A Service may be without Pods for months. The Pods of all speakers are not listed more often for it. */
+const LATELY_MS = 300_000
 
-/** `told`: the reason that a speaker gives, if one does. */
-export type SpeakerWords = Readonly<{ told: Unannounced | null; sessions: SessionsDown }>
+/** `told`: the reason that one of the speakers gives for which `runs` holds. */
+export type SpeakerWords = Readonly<{
+  told(runs: (node: string) => boolean): Unannounced | null
+  sessions: SessionsDown
+}>
 
 type ClusterReader = SpeakerWords &
   Readonly<{
@@ -32,7 +37,10 @@ type ClusterReader = SpeakerWords &
 
 /** Returns null if no reason is known: a status object may be on its way. Throws KubeFault. */
 export async function diagnose(service: Service, around: ClusterReader): Promise<Unannounced | null> {
-  const { told, speakers, barred, sessions, world } = around
+  const { speakers, barred, sessions, world } = around
+  // A speaker that is gone cannot take its words back. Speakers may also run outside of Pods.
+  const toldBy = (running: RunningSpeakers) => around.told((node) => running.size === 0 || running.has(node))
+  const told = toldBy(await speakers.running(LATELY_MS)) ?? toldBy(await speakers.running())
   const unadvertised = whyUnadvertised(service, world)
   // A strict Service that waits for its turn could only serve with a session.
   const isWaiting = needsPermit(service) && (told?.reason === 'clusterWithdrawn' || told?.reason === 'speakerSilent')

@@ -48,11 +48,11 @@ export class SpeakerLists {
     }
   }
 
-  /** The latest sentence of a live speaker about this name. */
-  get(name: string): string | undefined {
+  /** The latest sentence of a live speaker about this name, among the nodes for which `runs` holds. */
+  get(name: string, runs: (node: string) => boolean = () => true): string | undefined {
     let found: string | undefined
     for (const [node, { sentences }] of this.#lists) {
-      if (sentences.has(name) && this.#options.isLive(node)) found = sentences.get(name)
+      if (sentences.has(name) && this.#options.isLive(node) && runs(node)) found = sentences.get(name)
     }
     return found
   }

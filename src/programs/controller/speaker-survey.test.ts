@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { SimClock } from '../../../test/sim/clock.ts'
 import type { KubeApi } from '../../kube/api.ts'
-import { systemClock } from '../../lib/clock.ts'
 import { SpeakerSurvey } from './speaker-survey.ts'
 
 const OURS = { app: 'metallb', component: 'speaker' }
@@ -37,8 +37,9 @@ function survey(pods: readonly object[], states: readonly object[]) {
     },
     close: () => {},
   }
-  const speakers = new SpeakerSurvey({ api, namespace: 'metallb-system', clock: systemClock })
-  return { speakers, asked }
+  const clock = new SimClock()
+  const speakers = new SpeakerSurvey({ api, namespace: 'metallb-system', clock })
+  return { speakers, asked, clock }
 }
 
 for (const [name, pods, nodes] of ROWS) {
@@ -78,4 +79,14 @@ test('a thousand who ask at once are served by one look', async () => {
   const { speakers, asked } = survey([pod('a', OURS)], [])
   await Promise.all(Array.from({ length: 1000 }, () => speakers.running()))
   assert.equal(asked.length, 2)
+})
+
+test('a caller may accept an older answer, which costs no request', async () => {
+  const { speakers, asked, clock } = survey([pod('a', OURS)], [])
+  await speakers.running()
+  await clock.advance(60_000)
+  await speakers.running(300_000)
+  assert.equal(asked.length, 2)
+  await speakers.running()
+  assert.equal(asked.length, 4)
 })

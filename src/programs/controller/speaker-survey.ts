@@ -47,24 +47,26 @@ export class SpeakerSurvey {
   readonly #slices = new Slices()
   #look: Promise<Survey> | null = null
   #lookedMs = 0
+  #hasAnswer = false
 
   constructor(options: SpeakerSurveyOptions) {
     this.#options = options
   }
 
-  /** Nodes with a running speaker. Throws KubeFault. */
-  async running(): Promise<RunningSpeakers> {
-    return (await this.#survey()).running
+  /** Nodes with a running speaker, by an answer that is at most `withinMs` old. Throws KubeFault. */
+  async running(withinMs = FRESH_MS): Promise<RunningSpeakers> {
+    return (await this.#survey(this.#hasAnswer ? withinMs : FRESH_MS)).running
   }
 
   /** By node without a running speaker, the state of the speaker's Pod, if there is one. Throws KubeFault. */
   async stalled(): Promise<ReadonlyMap<string, string>> {
-    return (await this.#survey()).stalled
+    return (await this.#survey(FRESH_MS)).stalled
   }
 
-  #survey(): Promise<Survey> {
+  #survey(withinMs: number): Promise<Survey> {
     const nowMs = this.#options.clock.monotonicMs()
-    if (!this.#look || nowMs - this.#lookedMs >= FRESH_MS) {
+    if (!this.#look || nowMs - this.#lookedMs >= withinMs) {
+      this.#hasAnswer = false
       this.#lookedMs = nowMs
       this.#look = this.#ask()
     }
@@ -88,6 +90,7 @@ export class SpeakerSurvey {
       }),
     )
     for (const node of ['', ...running.keys()]) stalled.delete(node)
+    this.#hasAnswer = true
     return { running, stalled }
   }
 
