@@ -36,16 +36,21 @@ const HOSTILE = {
   'many keys': (at: number) => `mlb/loadBalanxxxxxxxx${at}`,
   'long prefixes': (at: number) => `m${'lb'.repeat(120)}0/a${at}`,
 }
+
+/** Processor time in µs for 3,000 such labels, the least of three runs. */
+function costOf(keyAt: (at: number) => string): number {
+  const labels = Object.fromEntries(Array.from({ length: 3000 }, (_, at) => [keyAt(at), '']))
+  const runs = [1, 2, 3].map(() => {
+    const start = process.cpuUsage()
+    unknownAnnotations({ annotations: {}, labels })
+    return process.cpuUsage(start).user
+  })
+  return Math.min(...runs)
+}
+
 for (const [name, keyAt] of Object.entries(HOSTILE)) {
   test(`a tenant's labels with ${name} cost little more than others`, () => {
-    const costOf = (first: string) => {
-      const labels = Object.fromEntries(Array.from({ length: 3000 }, (_, at) => [first + keyAt(at), '']))
-      const start = process.cpuUsage()
-      unknownAnnotations({ annotations: {}, labels })
-      return process.cpuUsage(start).user
-    }
-    const least = (first: string) => Math.min(costOf(first), costOf(first), costOf(first))
-    const [hostile, harmless] = [least(''), least('x')]
+    const [hostile, harmless] = [costOf(keyAt), costOf((at) => `x${keyAt(at)}`)]
     assert.ok(hostile < 10 * harmless + 20_000, `${hostile} µs against ${harmless} µs`)
   })
 }
