@@ -177,3 +177,32 @@ test('last address: it is free for others, and forgotten with the Service', () =
   assert.deepEqual([addressOf(cluster, 'default/c'), addressOf(cluster, 'default/a')], ['192.0.2.0', '192.0.2.1'])
   assert.equal(cluster.ledger.promises.noteOf('default/b'), undefined)
 })
+
+const RENAMED = [
+  ['the new pool has no keepFor', 5, 0, pool('new', '10.0.0.0/16')],
+  ['keepFor is over meanwhile', 5, HOUR, pool('new', '10.0.0.0/16', { keepMs: HOUR })],
+  ['more Services wait than may be kept', MOST_KEPT.ofNamespace + 5, 0, pool('new', '10.0.0.0/16', { keepMs: HOUR })],
+] as const
+
+for (const [name, count, laterMs, renamed] of RENAMED) {
+  test(`last address: a pool with keepFor comes back under another name, and ${name}`, () => {
+    const services = Array.from({ length: count }, (_, at) =>
+      service(`s${at}`, holds(`10.0.${at >> 7}.${255 - (at % 128)}`)),
+    )
+    const cluster = new Cluster([keeping('10.0.0.0/16')], services)
+    cluster.configure([])
+    cluster.advance(laterMs)
+    cluster.configure([renamed])
+    const changed = services.filter(({ key, ingress }) => addressOf(cluster, key) !== ingress[0]?.ip)
+    assert.equal(changed.length, 0)
+  })
+}
+
+test('kept: a Service that comes back with another sharing key does not blame the pool', () => {
+  const cluster = new Cluster([keeping()], [sharer('shop/tcp', 'TCP/53'), sharer('shop/udp', 'UDP/53')])
+  for (const key of ['shop/tcp', 'shop/udp']) cluster.delete(key)
+  cluster.apply(sharer('shop/tcp', 'TCP/53', 'other'))
+  assert.deepEqual(said(cluster, 'keptAddressGivenUp'), [
+    '192.0.2.1 is no longer kept for shop/udp: this Service had it, too, and no longer shares it on the same terms',
+  ])
+})

@@ -141,6 +141,11 @@ const MOVES: readonly (readonly [string, readonly Service[], RegExp | null])[] =
     /port UDP\/53 is already in use .* by shop\/udp: change the port/,
   ],
   ['the sharing key differs', [sharing, sibling, next(shares('m', 'TCP/53'))], /is shared under the key "k", not "m"/],
+  [
+    'a Service of two families cannot share it',
+    [sharing, sibling, next({ ...dual, ...holds('192.0.2.5', '2001:db8::5') })],
+    /^edge\/new cannot have the address: .*shop\/udp/,
+  ],
   ['the family differs', [old(), next({ ...ipv6, ...holds('2001:db8::5') })], /add IPv4 to spec.ipFamilies/],
   [
     'another address is asked for',
@@ -172,4 +177,25 @@ test('moved: the address of a deleted Service, and back', () => {
   assert.deepEqual([addressOf(cluster, 'edge/new'), addressOf(cluster, 'shop/old')], ['192.0.2.1', '192.0.2.2'])
   cluster.reserve(door({ takeFrom: 'edge/new', service: 'shop/old' }))
   assert.deepEqual([addressOf(cluster, 'edge/new'), addressOf(cluster, 'shop/old')], ['192.0.2.2', '192.0.2.1'])
+})
+
+test('moved: the leader dies when both Services have the former address of the new one, and the move is refused by then', () => {
+  const cluster = new Cluster(POOLS, [old(holds('192.0.2.5'))])
+  cluster.reserve(move)
+  cluster.find(next(asks({ loadBalancerIPs: '192.0.2.5' })))
+  assert.equal([...cluster.ledger.holdersOf('192.0.2.5')].length, 1)
+})
+
+test('moved: while a move is refused, its two Services cannot take ports of an address that they share', () => {
+  const both = (port: string) => ({ ...holds('192.0.2.5'), ...shares('k', port) })
+  const cluster = new Cluster(POOLS, [old(both('TCP/53')), next(both('UDP/53'))])
+  cluster.reserve({ ...move, pool: 'gone' })
+  cluster.apply(next(both('TCP/53')))
+  assert.deepEqual([...cluster.ledger.holdersOf('192.0.2.5')], ['shop/old'])
+})
+
+test('reserved: a Service of two families keeps the address of the family that its new reservation lacks', () => {
+  const cluster = new Cluster(POOLS, [service('shop/web', { ...dual, ...holds('192.0.2.1', '2001:db8::5') })])
+  cluster.reserve(door({ service: 'shop/web' }))
+  assert.equal(addressOf(cluster, 'shop/web'), '192.0.2.1,2001:db8::5')
 })

@@ -79,3 +79,18 @@ test('one change among 10,000 addresses concerns few others', () => {
   for (let at = 0; at < 10_000; at++) spread.set(textOf(at), ticket(textOf(at), nodes))
   for (let at = 0; at < 100; at++) assert.ok(spread.set(textOf(at), null).size <= 3)
 })
+
+test('Services that share an address but not their rivals are left to the election, until their rivals are the same again', () => {
+  const spread = new EvenSpread()
+  const [all, healthy] = [
+    ['a', 'b', 'c'],
+    ['a', 'b'],
+  ]
+  const owners = () => [spread.ownerOf('plain'), spread.ownerOf('checked')]
+  for (const key of ['plain', 'checked']) spread.set(key, ticket('10.0.0.1', all))
+  const before = owners()
+  assert.ok(spread.set('checked', ticket('10.0.0.1', healthy)).has('plain'))
+  assert.deepEqual(owners(), [undefined, undefined])
+  assert.ok(spread.set('checked', ticket('10.0.0.1', all)).has('plain'))
+  assert.deepEqual(owners(), before)
+})

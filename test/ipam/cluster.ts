@@ -43,6 +43,13 @@ export class Cluster {
     this.#settle()
   }
 
+  /** A Service appears with the status that it has, as to a new leader. */
+  find(service: Service): void {
+    this.#applicants.set(service.key, { service, readable: true, said: null })
+    this.#allocator.changed(service.key)
+    this.#settle()
+  }
+
   delete(key: string): void {
     this.#applicants.delete(key)
     this.verdicts.delete(key)
