@@ -4,7 +4,7 @@ import { addressesOf } from './address-lists.ts'
 import { stackOf } from './family.ts'
 import type { Bid, Ledger } from './ledger.ts'
 import { mismatchOf } from './pools.ts'
-import { displacedBy, moveFrom, whyPromised } from './promised.ts'
+import { leavingFor, moveFrom, whyPromised } from './promised.ts'
 import { isBuggy } from './ranges.ts'
 import {
   addressAvoided,
@@ -63,7 +63,7 @@ export function admit(ledger: Ledger, request: Request, bid: Bid): Found {
     const promised = whyPromised(ledger, request, address)
     if (promised) return no(promised, [bid.pool])
   }
-  const conflict = ledger.conflict(service.key, bid, displacedBy(request))
+  const conflict = ledger.conflict(service.key, bid, leavingFor(ledger, request, bid.ips))
   if (!conflict) return { ok: true, bid }
   if (reservation?.service !== '' || bid.terms.key !== '' || conflict.type === 'port')
     return no(addressTaken(service.key, bid.terms, conflict), [bid.pool])

@@ -52,7 +52,11 @@ type Applicants<One> = Readonly<{ size: number; keys(): Iterable<string>; get(ke
 
 export class Allocator<One extends Applicant> {
   readonly ledger = new Ledger([])
-  readonly notes = new Notes(this.ledger, (pools) => this.#waiting.free(pools))
+  readonly notes = new Notes(
+    this.ledger,
+    (pools) => this.#waiting.free(pools),
+    (key) => this.#applicants.get(key)?.service,
+  )
   readonly reservations = new Reservations(this.ledger, {
     serviceOf: (key) => this.#applicants.get(key)?.service,
     touch: (key) => this.touch(key),

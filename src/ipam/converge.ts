@@ -22,7 +22,7 @@ import type { Service } from '../model/service.ts'
 import { join } from '../model/wording.ts'
 import { allocate } from './allocate.ts'
 import type { Bid, Lease, Ledger } from './ledger.ts'
-import { displacedBy } from './promised.ts'
+import { leavingFor } from './promised.ts'
 import { notTakenBack } from './recall.ts'
 import { FAMILY_NAME, notConfigured, quoted, type Refusal } from './refusal.ts'
 import { isOpen, type Request, requestOf } from './request.ts'
@@ -80,11 +80,7 @@ export function settle(
 
 /** Claims the addresses. In a move, the other Service loses them in the same step. Returns the pools where room was freed. */
 function book(ledger: Ledger, request: Request, bid: Bid): readonly string[] {
-  const from = displacedBy(request)
-  const had = ledger.leaseOf(from)?.ips
-  const isMove =
-    had && bid.ips.map(formatIp).some((ip) => had.includes(ip) && request.reservation?.addresses.includes(ip))
-  return [...(isMove ? ledger.release(from) : []), ...ledger.claim(request.service.key, bid)]
+  return [...ledger.release(leavingFor(ledger, request, bid.ips)), ...ledger.claim(request.service.key, bid)]
 }
 
 type Step = Pick<Verdict, 'events' | 'refusal' | 'waitsFor'>

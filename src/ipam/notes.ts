@@ -7,7 +7,8 @@
  *  loses them, and gets none      Kept                               Remembered
  *  is deleted                     Kept                               no note
  *
- * A kept address is given up when its time is over, when another Service gets it, and when too many are kept.
+ * A kept address is given up when its time is over, when another Service gets it, and when too many are kept. If
+ * its Service still exists after the time or beyond the limit, the address is remembered as in any other pool.
  */
 import { isDeepStrictEqual } from 'node:util'
 import type { AddressNote } from '../model/reservation.ts'
@@ -30,14 +31,20 @@ export class Notes {
   readonly changed = new Set<string>()
   readonly #ledger: Ledger
   readonly #free: (pools: readonly string[]) => void
+  readonly #serviceOf: (key: string) => Service | undefined
   /** The Services with kept addresses, oldest first: all of them, and by namespace. */
   readonly #kept = new Set<string>()
   readonly #keptIn = new Map<string, Set<string>>()
   #nowMs = 0
   #nextEndMs = Number.POSITIVE_INFINITY
 
-  /** `free` is told the pools where room was freed. */
-  constructor(ledger: Ledger, free: (pools: readonly string[]) => void) {
+  /** `free` is told the pools where room was freed. `serviceOf` returns a Service as it is now. */
+  constructor(
+    ledger: Ledger,
+    free: (pools: readonly string[]) => void,
+    serviceOf: (key: string) => Service | undefined,
+  ) {
+    this.#serviceOf = serviceOf
     this.#ledger = ledger
     this.#free = free
   }
@@ -53,17 +60,17 @@ export class Notes {
     if (nowMs < this.#nextEndMs) return
     this.#nextEndMs = Number.POSITIVE_INFINITY
     for (const { service, sinceMs, keepMs } of this.#keptNotes()) {
-      if (sinceMs + keepMs <= nowMs) this.forget(service)
+      if (sinceMs + keepMs <= nowMs) this.#endKeeping(service)
       else this.#nextEndMs = Math.min(this.#nextEndMs, sinceMs + keepMs)
     }
   }
 
-  /** Takes stored notes. `serviceOf` returns a Service as it is now: it may have been deleted while no controller led. */
-  load(notes: readonly AddressNote[], serviceOf: (key: string) => Service | undefined): void {
+  /** Takes stored notes. Their Services may have been deleted while no controller led. */
+  load(notes: readonly AddressNote[]): void {
     const sorted = notes.toSorted((a, b) => a.sinceMs - b.sinceMs)
     for (const note of sorted) this.#set(note.service, note)
     for (const { service: key } of sorted) {
-      const service = serviceOf(key)
+      const service = this.#serviceOf(key)
       if (!service) this.gone(key)
       else if (addressesOf(service).length === 0) this.#leave(key)
     }
@@ -120,7 +127,11 @@ export class Notes {
       const ended = others.filter((note) => note.service === displacedBy(request) || !sharesWith(note, request.terms))
       for (const note of ended) this.#giveUp(note, address)
       const isAsked = request.wanted.ok && request.wanted.ips.length > 0
-      const why = isAsked ? 'this Service asks for it' : 'no other address was free, so add addresses to the pool'
+      const isOwn = this.#ledger.promises.keptAt(address).some((note) => note.service === service.key)
+      const unasked = isOwn
+        ? 'this Service had it, too, and no longer shares it on the same terms'
+        : 'no other address was free, so add addresses to the pool'
+      const why = isAsked ? 'this Service asks for it' : unasked
       return ended.slice(0, 1).map((note): ServiceEvent => {
         const event = warning('keptAddressGivenUp', `${address} is no longer kept for ${note.service}: ${why}`)
         return isAsked ? { ...event, type: 'Normal' } : event
@@ -149,7 +160,12 @@ export class Notes {
         : this.#kept.size > MOST_KEPT.inAll
           ? this.#kept
           : []
-    if (oldest !== undefined) this.forget(oldest)
+    if (oldest !== undefined) this.#endKeeping(oldest)
+  }
+
+  #endKeeping(key: string): void {
+    const note = this.#ledger.promises.noteOf(key)
+    this.#set(key, note && this.#serviceOf(key) ? { ...note, state: 'Remembered' } : null)
   }
 
   /** A pool that is missing may be created again, so the time that it last had still counts. */

@@ -136,6 +136,14 @@ export function displacedBy({ service, reservation }: Request): string {
   return reservation?.service === service.key ? reservation.takeFrom : ''
 }
 
+/** The same, if that Service has to leave for these addresses now: it holds one of them, and that one is reserved. */
+export function leavingFor(ledger: Ledger, request: Request, ips: readonly Ip[]): string {
+  const from = displacedBy(request)
+  const had = ledger.leaseOf(from)?.ips
+  const isMove = had && ips.map(formatIp).some((ip) => had.includes(ip) && request.reservation?.addresses.includes(ip))
+  return isMove ? from : ''
+}
+
 /** Why a promise to others keeps the Service from this address (canonical text); null: none does. */
 export function whyPromised(ledger: Ledger, request: Request, address: string): Refusal | null {
   const { service, terms } = request

@@ -186,8 +186,9 @@ test('moved: the leader dies when both Services have the former address of the n
   assert.equal([...cluster.ledger.holdersOf('192.0.2.5')].length, 1)
 })
 
+const both = (port: string) => ({ ...holds('192.0.2.5'), ...shares('k', port) })
+
 test('moved: while a move is refused, its two Services cannot take ports of an address that they share', () => {
-  const both = (port: string) => ({ ...holds('192.0.2.5'), ...shares('k', port) })
   const cluster = new Cluster(POOLS, [old(both('TCP/53')), next(both('UDP/53'))])
   cluster.reserve({ ...move, pool: 'gone' })
   cluster.apply(next(both('TCP/53')))

@@ -122,7 +122,7 @@ export class Reservations {
     const cannot = `${key} cannot have the address`
     if (service?.type !== 'LoadBalancer')
       return service || holder !== ''
-        ? `${cannot}: it is no Service of type LoadBalancer that this controller handles`
+        ? `${cannot}: it is no Service of type LoadBalancer that this controller handles; name one that is`
         : null
     const request = requestOf(service, this.#ledger)
     const found = request.wanted.ok ? allocateExactly(this.#ledger, request, request.wanted.ips) : request.wanted

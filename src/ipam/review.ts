@@ -50,7 +50,7 @@ export function review(ledger: Ledger, request: Request): Review {
     const event = kept ? warning('LoadBalancerFailed', message) : allocationFailed(service.key, refusal)
     return { kept, events: [...events, event], settled: true, refusal, waitsFor }
   }
-  const stays = kept && wanted.ok && (wanted.ips.length === 0 || isSameSet(wanted.ips, kept.ips)) // row 11
+  const stays = kept && wanted.ok && isEnough(request, wanted.ips, kept.ips) // row 11
   return { kept: stays ? kept : null, events, settled: false, refusal: null }
 }
 
@@ -71,7 +71,9 @@ const CLEARED: Review = { kept: null, events: [], settled: true, refusal: null }
 
 /** Rows 4 and 6 to 9. */
 function reviewCurrent(ledger: Ledger, request: Request): Pick<Review, 'kept' | 'events'> {
-  const { service, stack, pool } = request
+  const { service, pool } = request
+  // The request may have only the family of its reservation, which the Service perhaps does not get.
+  const stack = request.stack && stackOf(service.clusterFamilies)
   if (!hasAddress(service)) return { kept: null, events: [] } // row 6
   const events: ServiceEvent[] = []
   const ips = currentIps(service) // row 4
@@ -107,9 +109,10 @@ function currentIps({ ingress }: Service): readonly Ip[] | null {
   return ips.every((ip) => ip !== undefined) ? ips : null
 }
 
-/** Neither list has duplicates: each is one address, or one of each family. */
-function isSameSet(a: readonly Ip[], b: readonly Ip[]): boolean {
-  return a.length === b.length && a.every((ip) => b.some((other) => sameIp(ip, other)))
+/** Whether the held addresses are the wanted ones. A reservation of one family leaves the address of the other alone. */
+function isEnough({ reservation }: Request, wanted: readonly Ip[], held: readonly Ip[]): boolean {
+  const mayBeMore = wanted.length === 0 || reservation !== undefined
+  return (mayBeMore || wanted.length === held.length) && wanted.every((ip) => held.some((other) => sameIp(ip, other)))
 }
 
 /** The event for a Service that gets no address. */

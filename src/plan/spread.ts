@@ -17,6 +17,8 @@ export type SpreadTicket = Readonly<{ text: string; ip: Ip; rivals: readonly str
 export class EvenSpread {
   readonly #groups = new Map<string, Group>()
   readonly #joined = new Map<string, Readonly<{ group: Group; text: string }>>()
+  /** By address: its groups. There are several if Services that share it have different rivals. */
+  readonly #groupsOf = new Map<string, readonly Group[]>()
 
   /** Sets the ticket of the Service `key`; null: it has none. Returns the Services that may have another owner now. */
   set(key: string, ticket: SpreadTicket | null): ReadonlySet<string> {
@@ -26,19 +28,32 @@ export class EvenSpread {
     if (before?.group.name === name && before?.text === ticket?.text) return moved
     this.#joined.delete(key)
     before?.group.remove(key, before.text, moved)
+    if (before) this.#regroup(before.text, before.group, moved)
     if (before?.group.isEmpty) this.#groups.delete(before.group.name)
     if (!ticket || name === undefined) return moved
     const group = this.#groups.get(name) ?? new Group(name, ticket.rivals)
     this.#groups.set(name, group)
     this.#joined.set(key, { group, text: ticket.text })
     group.add(key, ticket, moved)
+    this.#regroup(ticket.text, group, moved)
     return moved
   }
 
-  /** Undefined: the Service has no ticket. */
+  /** Undefined: the Service has no ticket, or its address is in several groups, which would each choose their own node. */
   ownerOf(key: string): string | undefined {
     const joined = this.#joined.get(key)
-    return joined?.group.ownerOf(joined.text)
+    return joined && this.#groupsOf.get(joined.text)?.length === 1 ? joined.group.ownerOf(joined.text) : undefined
+  }
+
+  /** A Service with this address has joined or left the group. */
+  #regroup(text: string, group: Group, moved: Set<string>): void {
+    const before = this.#groupsOf.get(text) ?? []
+    const others = before.filter((one) => one !== group)
+    const now = group.servicesOf(text) ? [...others, group] : others
+    if (now.length === 0) this.#groupsOf.delete(text)
+    else this.#groupsOf.set(text, now)
+    if (others.length === 1 && now.length !== before.length)
+      for (const key of others[0]?.servicesOf(text) ?? []) moved.add(key)
   }
 }
 
@@ -72,6 +87,10 @@ class Group {
   ownerOf(text: string): string | undefined {
     const address = this.#addresses.get(text)
     return address?.order[address.at]?.node
+  }
+
+  servicesOf(text: string): ReadonlySet<string> | undefined {
+    return this.#addresses.get(text)?.services
   }
 
   add(key: string, { text, ip }: SpreadTicket, moved: Set<string>): void {

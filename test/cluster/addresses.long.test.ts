@@ -204,6 +204,31 @@ test('a move that is refused changes nothing; a bound address and that of a dele
   assert.equal(await addressOf(server, 'heir'), plain)
 })
 
+test('both families move, although the reservation has only one; a refused move leaves the reservation as it was', async () => {
+  const addresses = ['10.8.0.1-10.8.0.9', 'fd08::1-fd08::9']
+  await server.client.create(metallb('IPAddressPool', 'both', { addresses, autoAssign: false }))
+  await lead()
+  const [dual, both] = [{ ipFamilyPolicy: 'PreferDualStack' }, { 'metallb.io/address-pool': 'both' }]
+  await created('old', dual, both)
+  await created('new', dual, both)
+  await created('single', {}, both)
+  await server.client.create(reservation('door', { addresses: ['10.8.0.1'] }))
+  const door = { path: RESERVATIONS, name: 'door' }
+  await observed(server.client, door, (one) => fieldAt(one, 'status', 'state') === 'InUse', 'door is in use')
+  assert.match(await type('kubectl metallb move default/old default/single'), /^1 nothing has moved: .* add IPv6/)
+  await observed(
+    server.client,
+    door,
+    (one) => String(fieldAt(one, 'status', 'addresses')) === '10.8.0.1',
+    'door is as before',
+  )
+  assert.match(await type('kubectl metallb move default/old default/new'), /^0 10.8.0.1 fd08::1 moved/)
+  assert.equal(
+    await type('kubectl get service new -o jsonpath={.status.loadBalancer.ingress[*].ip}'),
+    '0 10.8.0.1 fd08::1',
+  )
+})
+
 test('without the CRD, the leader keeps addresses in memory, and says so once', async () => {
   const path = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions'
   const name = 'addressreservations.ipam.metallb.io'

@@ -171,7 +171,7 @@ class History {
     const allocator = new Allocator(applicants)
     for (const [name, one] of this.#reservations) allocator.reservations.set(name, one)
     allocator.notes.advance(this.#nowMs)
-    allocator.notes.load([...this.#notes.values()], (key) => this.#services.get(key))
+    allocator.notes.load([...this.#notes.values()])
     allocator.configure(
       { pools: [pool('p', `192.0.2.1-192.0.2.${this.#size}`, { keepMs: KEEP_MS })], heldPools: [] },
       '',

@@ -106,7 +106,7 @@ export class PromiseWriter {
 
   #load(stored: readonly AddressNote[]): void {
     this.advance()
-    this.#allocator.notes.load(stored, (key) => this.#options.services.get(key)?.service)
+    this.#allocator.notes.load(stored)
     for (const { service } of stored) if (this.#options.services.get(service)) this.#allocator.touch(service)
   }
 

@@ -128,7 +128,7 @@ export class Assigner {
     })
     for (const { sinceMs } of loaded) this.#nowMs = Math.max(this.#nowMs, sinceMs)
     notes.advance(this.#nowMs)
-    notes.load(loaded, (key) => this.#drafts.get(key)?.service)
+    notes.load(loaded)
   }
 
   /** Addresses are kept from the previous step, unless a new manifest has its own status. */
