@@ -114,8 +114,7 @@ export const IN_OBJECTS: Rounds = {
       name: 'a pool is renamed',
       async make(desk) {
         await desk.apply(pool('named', lan(40, 49)), layer2('named', { ipAddressPools: ['named', 'renamed'] }))
-        // Not in the order of their names, in which they would get addresses again.
-        for (const name of RENAMED.toReversed()) await desk.apply(service(name, { [POOL]: 'named' }))
+        await desk.apply(...RENAMED.map((name) => service(name, { [POOL]: 'named' })))
         kept.addresses = await desk.addresses(...RENAMED)
         return await desk.must(`${OURS} delete ipaddresspool named`)
       },
@@ -123,7 +122,7 @@ export const IN_OBJECTS: Rounds = {
       async afterwards(desk) {
         await desk.until(`kubectl get service ${RENAMED.join(' ')}`, /(<pending>.*){5}/)
         await desk.must(`kubectl annotate --overwrite service ${RENAMED.join(' ')} ${POOL}=renamed`)
-        await desk.apply(pool('renamed', lan(40, 49)))
+        await desk.apply(pool('renamed', lan(35, 49))) // the first free addresses are others
         assert.deepEqual(await desk.addresses(...RENAMED), kept.addresses)
       },
       mend: remove(RENAMED.join(' '), 'l2advertisement/named ipaddresspool/renamed'),
