@@ -24,17 +24,29 @@ test('the counts of live speakers add up, and a speaker that says nothing lacks 
   )
 })
 
+test('a node whose firewall drops what it passes on does not count as keeping connections', () => {
+  const [count, off] = [state('a', 'connections', '6 found'), state('a', 'connectionsOff', 'OUTPUT')]
+  const conditions = [...count.status.conditions, ...off.status.conditions]
+  const summary = connectionsSummary([{ ...count, status: { conditions } }], ROWS.slice(0, 1))
+  assert.deepEqual(summary, { found: 6, searching: 0, without: ['a'], unaware: [] })
+})
+
 test('nothing is said while no speaker searches, or a count is no number', () => {
   assert.equal(connectionsSummary([state('a', 'connections', '1e999 found')], ROWS), null)
 })
 
 const ALL: ConnectionsSummary = { found: 0, searching: 5, without: [], unaware: [] }
 const UDP = { protocol: 'UDP', port: 443 }
+const MANY = Array.from({ length: 102 }, (_, at) => ({ protocol: 'TCP', port: at + 1 }))
+const [IPV4, IPV6] = [{ ip: '10.0.0.1' }, { ip: '2001:db8::1' }]
 const CASES: readonly (readonly ['l2' | 'bgp', Partial<Service>, ConnectionsSummary | undefined, RegExp])[] = [
   ['l2', {}, undefined, /^they break .* speaker\.connections=find/],
   ['l2', {}, ALL, /^kept for TCP: a node asks the nodes that answered before it[^;]*$/],
   ['l2', { ports: [{ protocol: 'TCP', port: 443 }, UDP] }, ALL, /^kept for TCP.*;not kept on 443\/UDP$/],
   ['l2', { ports: [UDP] }, ALL, /^not kept on 443\/UDP$/],
+  ['l2', { ports: MANY }, ALL, /^kept for TCP.*;not kept on 101\/TCP and 102\/TCP: only the first 100 /],
+  ['l2', { ingress: [IPV4, IPV6] }, ALL, /^kept for TCP.*;not kept for 2001:db8::1 .* no InternalIP of IPv6$/],
+  ['l2', { ingress: [IPV6] }, ALL, /^not kept for 2001:db8::1 if they reach a, b, c and 2 more, /],
   ['l2', {}, { ...ALL, without: ['b'] }, /^kept for TCP.*;not kept if they reach b,/],
   ['l2', { externalTrafficPolicy: 'Local' }, { ...ALL, without: ['b'] }, /^kept for TCP[^;]*$/],
   ['bgp', { externalTrafficPolicy: 'Local' }, ALL, /^kept for TCP: a node asks the others that announce/],
@@ -45,7 +57,7 @@ for (const [protocol, fields, summary, expected] of CASES) {
     const ads = protocol === 'l2' ? { l2: [l2Ad(NAMES)] } : { bgp: [bgpAd(NAMES)], peers: [peer('tor', NAMES)] }
     const around = {
       endpoints: [ready('a')],
-      world: world({ nodes: NAMES.map((name) => node(name)), ...ads }),
+      world: world({ nodes: NAMES.map((name) => node(name, { addresses: [{ family: 'ipv4', bits: 1n }] })), ...ads }),
       summary,
     }
     assert.match(

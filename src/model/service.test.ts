@@ -189,6 +189,11 @@ test('a speaker keeps what decides announcements, and every new field and annota
   assert.deepEqual(keptBySpeaker(whole), object(spec, status, { annotations }))
 })
 
+test('for connections, a speaker keeps the first 100 ports of TCP', () => {
+  const ports = Array.from({ length: 1000 }, (_, at) => ({ port: at + 1, ...(at < 5 && { protocol: 'UDP' }) }))
+  assert.deepEqual(keptBySpeaker(object({ ports }), { keepsPorts: true }).spec, { ports: ports.slice(5, 105) })
+})
+
 test('what is inherited does not count', () => {
   const spec: unknown = JSON.parse('{"__proto__": {"type": "LoadBalancer"}, "selector": {"__proto__": "x"}}')
   assert.equal(parsed(spec).type, 'ClusterIP')

@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
+import { node } from '../../../../test/model/objects.ts'
 import { SimClock } from '../../../../test/sim/clock.ts'
 import { finderScene, served, UPLINK } from '../../../../test/speaker/finder-scene.ts'
 import type { ConnectionList } from '../../../connections/codec.ts'
 import { formatIp } from '../../../lib/ip.ts'
 import type { Link } from '../../../lib/net.ts'
+import { fieldsOf } from '../../../lib/unchecked.ts'
 
 /** Three nodes, and a Service with Pods on these. The program has not answered yet. */
 async function starting(t: TestContext, pods: readonly number[]) {
@@ -56,6 +58,28 @@ test('a node has its rule before the address comes, for TCP only, and none after
   objects.delete('Service', 'default', 'web-1')
   await new Promise(setImmediate)
   assert.deepEqual(await asked(), [])
+})
+
+test('of a Service with 20,000 ports, the first 100 of TCP get a rule', async (t) => {
+  const { started, write, objects, asked } = await starting(t, [2])
+  write()
+  await started
+  const [service] = served(1, [2])
+  const ports = Array.from({ length: 20_000 }, (_, at) => ({ port: at + 1, protocol: at % 2 ? 'TCP' : 'UDP' }))
+  objects.apply({ ...service, spec: { ...fieldsOf(service.spec), ports } })
+  await new Promise(setImmediate)
+  const all = await asked()
+  assert.deepEqual([all?.length, all?.at(-1)], [100, '10.0.0.1:200 192.168.1.2'])
+})
+
+test('without a member list, a node that Kubernetes has lost is not asked', async (t) => {
+  const { started, write, objects, asked } = await starting(t, [2])
+  write()
+  await started
+  const addresses = [{ type: 'InternalIP', address: '192.168.1.2' }]
+  objects.apply(node('node-2', {}, { addresses, conditions: [{ type: 'Ready', status: 'Unknown' }] }))
+  await new Promise(setImmediate)
+  assert.deepEqual(await asked(), ['10.0.0.1:80 10.0.0.1'])
 })
 
 const named = (name: string): Link => ({ ...UPLINK, index: 3, name, addresses: [] })

@@ -13,7 +13,12 @@ const CASES: readonly (readonly [string, Partial<SearchReading>, Partial<SearchR
   ['an obstacle', {}, { obstacle: 'IPVS' }, /^connectionsOff open connections are not kept: IPVS$/],
   ['the program starts again', {}, { fault: 'absent' }, /^connections 12 found$/],
   ['the program stays away', { fault: 'absent' }, { fault: 'absent' }, /^connectionsProgramMissing absent$/],
-  ['a firewall drops the packets', blocked(1), blocked(2), /^connections 12 found,connectionsOff .* OUTPUT$/],
+  [
+    'a firewall drops the packets',
+    blocked(1),
+    blocked(2),
+    /^connections 12 found,connectionsOff .* `ct state untracked` in OUTPUT$/,
+  ],
   ['the firewall was opened', blocked(2), blocked(2), /^connections 12 found$/],
 ]
 for (const [name, before, now, expected] of CASES) {
