@@ -6,7 +6,7 @@
 import { conditionOf } from '../lib/object.ts'
 import { textAt } from '../lib/unchecked.ts'
 import type { Endpoint } from '../model/endpoint.ts'
-import type { AnnouncedService } from '../model/service.ts'
+import { type AnnouncedService, MOST_KEPT_PORTS, type ServicePort } from '../model/service.ts'
 import { list } from '../model/wording.ts'
 import { holdingOf } from '../plan/eligibility.ts'
 import { advertisementsOf, MOST_TRIES } from '../plan/search.ts'
@@ -38,7 +38,7 @@ export function connectionsSummary(
     return ready && speaker !== false ? { name, found, isOff: said(OFF) !== '', lacks: said(MISSING) !== '' } : []
   })
   if (reports.every(({ found, isOff }) => found === undefined && !isOff)) return null
-  const without = reports.filter(({ found }) => found === undefined)
+  const without = reports.filter(({ found, isOff }) => found === undefined || isOff)
   return {
     found: reports.reduce((sum, { found = 0 }) => sum + Number(found), 0),
     searching: reports.length - without.length,
@@ -61,7 +61,8 @@ type Around = Readonly<{ endpoints: readonly Endpoint[]; world: World; summary: 
 /** How the open connections of a Service are kept, and where not. Empty if no advertisement selects the Service. */
 export function connectionFacts(service: AnnouncedService, { endpoints, world, summary }: Around): readonly Fact[] {
   const holding = holdingOf(service, world.model)
-  const { l2, bgp } = holding.ok ? advertisementsOf(service, holding.pool.name, world) : { l2: [], bgp: [] }
+  if (!holding.ok) return []
+  const { l2, bgp } = advertisementsOf(service, holding.pool.name, world)
   if (l2.length + bgp.length === 0) return []
   if (!summary)
     return [note('they break when they reach another node; speaker.connections=find in the chart keeps them')]
@@ -71,15 +72,30 @@ export function connectionFacts(service: AnnouncedService, { endpoints, world, s
     (node) => [...l2, ...bgp].some(({ nodes }) => nodes.has(node)) && hasPods(node),
   )
   const without = able.filter((node) => summary.without.includes(node))
-  const others = service.ports.filter(({ protocol }) => protocol !== 'TCP')
-  const isKept = others.length < service.ports.length && without.length < able.length
+  const searching = able.filter((node) => !without.includes(node))
+  const addresses = [...holding.ips].map(([text, { family }]) => {
+    const lacks = (node: string) => world.model.nodes.get(node)?.addresses.every((ip) => ip.family !== family)
+    return { text, family: family === 'ipv4' ? 'IPv4' : 'IPv6', lacking: searching.filter(lacks) }
+  })
+  const { tcp = [], others = [] } = Object.groupBy(service.ports, (one) => (one.protocol === 'TCP' ? 'tcp' : 'others'))
+  const beyond = tcp.slice(MOST_KEPT_PORTS)
+  const isKept = tcp.length > 0 && addresses.some(({ lacking }) => lacking.length < searching.length)
   return [
     ...(isKept ? [howKept(bgp.length > 0 ? able.length : null)] : []),
     ...(without.length > 0 ? [note(`not kept if they reach ${list(without)}, where the search is off`)] : []),
-    ...(others.length > 0
-      ? [note(`not kept on ${list(others.map(({ protocol, port }) => `${port}/${protocol}`))}`)]
+    ...addresses.flatMap(({ text, family, lacking }) => {
+      const where = `if they reach ${list(lacking)}, where the Node has no InternalIP of ${family}`
+      return lacking.length > 0 ? note(`not kept for ${text} ${where}`) : []
+    }),
+    ...(others.length > 0 ? [note(`not kept on ${portsText(others)}`)] : []),
+    ...(beyond.length > 0
+      ? [note(`not kept on ${portsText(beyond)}: only the first ${MOST_KEPT_PORTS} TCP ports of a Service are`)]
       : []),
   ]
+}
+
+function portsText(ports: readonly ServicePort[]): string {
+  return list(ports.map(({ protocol, port }) => `${port}/${protocol}`))
 }
 
 /** `routes`: the number of nodes that may announce by BGP; null: Layer 2 only. */

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import { connect, type Socket } from 'node:net'
+import { constants } from 'node:os'
 import { getSystemErrorName } from 'node:util'
 import type { Clock, Timer } from '../lib/clock.ts'
 import {
@@ -7,6 +8,7 @@ import {
   type ConnectionList,
   decodeReport,
   encodeOrder,
+  MOST_ENTRIES,
   REPORT_BYTES,
   type WriterReport,
 } from './codec.ts'
@@ -15,6 +17,8 @@ import { Entries } from './entries.ts'
 /** Where the program listens unless --socket says otherwise. The chart gives both containers this directory. */
 export const CONNECTIONS_SOCKET = '/run/metallb-connections/socket'
 const RETRY_MS = 200
+/** When the changes outnumber the entries by so many, the whole list replaces them. */
+const SPARE_CHANGES = 1000
 
 /**
  * - `starting`: the program has not written a list of this connection yet
@@ -36,7 +40,7 @@ const CURES: Readonly<Record<string, string>> = {
   ENOENT: 'load the kernel modules of nftables for ct, dup, hash, limit and reject',
   ENOTSUP: 'use Linux 5.10 or newer, with nftables',
   EPROTONOSUPPORT: 'load the kernel module nf_tables',
-  E2BIG: 'the list has more entries than the program takes',
+  E2BIG: `it takes ${MOST_ENTRIES} ports of Services in each IP family; delete Services that have many ports`,
 }
 
 /**
@@ -57,6 +61,8 @@ export class ConnectionRules {
   /** Commits and removes of this connection: sent, and carried out. */
   #sent = 0
   #done = 0
+  /** The program has left entries out, and does not know which. */
+  #isFull = false
   /** Each waits for a number of `#done`; 0 stands for the next commit. */
   #waiting: { done: number; resolve: () => void }[] = []
 
@@ -67,9 +73,13 @@ export class ConnectionRules {
 
   /** Replaces what one Service needs; empty lists take it out. The cost does not depend on the number of Services. */
   set(service: string, list: ConnectionList): void {
-    if (!this.#entries.set(service, list) || this.#due !== 'nothing') return
-    this.#due = 'changes'
-    setImmediate(() => this.#send())
+    if (!this.#entries.set(service, list)) return
+    if (this.#due === 'nothing') {
+      this.#due = 'changes'
+      setImmediate(() => this.#send())
+    }
+    if (this.#entries.changed > this.#entries.size + SPARE_CHANGES) this.#due = 'everything'
+    if (this.#due === 'everything') this.#entries.takeChanges()
   }
 
   /** Says that all Services were set. Until then the kernel keeps the rules of the speaker before. */
@@ -140,6 +150,7 @@ export class ConnectionRules {
   #send(): void {
     if (this.#phase === 'collecting' || this.#phase === 'closed' || this.#due === 'nothing') return
     if (!this.#socket || this.#done < this.#sent) return
+    if (this.#isFull && this.#entries.size <= MOST_ENTRIES) this.#due = 'everything'
     const changes = this.#entries.takeChanges()
     const list = this.#due === 'everything' ? [encodeOrder('whole'), ...this.#entries.all()] : changes
     const records = this.#phase === 'removing' ? [encodeOrder('remove')] : [...list, encodeOrder('commit')]
@@ -152,6 +163,7 @@ export class ConnectionRules {
   #hear({ errno, done, counters }: WriterReport): void {
     this.counters = counters
     this.#done = done
+    this.#isFull = errno === constants.errno.E2BIG
     if (errno !== 0) this.#enter({ code: 'failing', why: refusal(errno) })
     else if (done > 0) this.#enter({ code: 'writing' })
     const waiting = Object.groupBy(this.#waiting, (waiter) => (waiter.done > 0 && waiter.done <= done ? 'over' : 'on'))

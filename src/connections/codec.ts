@@ -28,6 +28,8 @@ import { ipBytes } from '../lib/ip-bytes.ts'
 
 /** A packet is passed on at most so often. The node that gets it then leaves it to kube-proxy. */
 export const MOST_PASSES = 3
+/** The program takes so many entries of each family. It leaves further ones out, and reports E2BIG until `whole`. */
+export const MOST_ENTRIES = 131_072
 export const RECORD_BYTES = 68
 export const REPORT_BYTES = 40
 const VERSION = 1

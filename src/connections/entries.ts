@@ -12,6 +12,16 @@ export class Entries {
   readonly #records = new Map<string, string[]>()
   readonly #changes = new Map<string, Buffer>()
 
+  /** The number of entries, of both families. */
+  get size(): number {
+    return this.#records.size
+  }
+
+  /** The number of records that `takeChanges` would return. */
+  get changed(): number {
+    return this.#changes.size
+  }
+
   /** Replaces the list of a Service. Returns whether the list differs from the one before. */
   set(service: string, { finds, rejects }: ConnectionList): boolean {
     const puts = [...finds, ...rejects.map((ip) => ({ ip, port: 0, ask: [] }))].map(encodePut)

@@ -2,7 +2,7 @@
 import { type Family, formatIp, otherFamily, parseIp } from '../lib/ip.ts'
 import { type KubeObject, MOST_EXTERNAL_IPS, refOf } from '../lib/object.ts'
 import type { Problem } from '../lib/problem.ts'
-import { fieldsOf } from '../lib/unchecked.ts'
+import { fieldsOf, listAt, textAt } from '../lib/unchecked.ts'
 import { nameIn, PREFIX, WRITTEN } from './annotations.ts'
 import { FLEET_ANNOTATIONS } from './fleet.ts'
 import type { PoolIndex } from './pool-index.ts'
@@ -27,7 +27,7 @@ export type AnnouncedService = Readonly<{
   loadBalancerClass: string | null
   externalTrafficPolicy: 'Cluster' | 'Local'
   healthCheckNodePort: number | null
-  /** A speaker in a cluster has them only with --connections=find. */
+  /** A speaker in a cluster has only the `keptPorts`, and only with --connections=find. */
   ports: readonly ServicePort[]
   /** status.loadBalancer.ingress[]: `ip` '' for a hostname-only entry. */
   ingress: readonly Readonly<{ ip: string }>[]
@@ -124,9 +124,17 @@ export function keptBySpeaker(object: KubeObject, { keepsPorts = false } = {}): 
   return {
     ...object,
     metadata: { ...metadata, annotations },
-    spec: { ...announcedPart(spec), ...(keepsPorts && { ports: fieldsOf(spec)['ports'] }) },
+    spec: { ...announcedPart(spec), ...(keepsPorts && { ports: keptPorts(listAt(spec, 'ports')) }) },
     status: announcedPart(status),
   }
+}
+
+/** Each port is an entry in the kernel of each node, and a tenant can give one Service 20,000 ports. */
+export const MOST_KEPT_PORTS = 100
+
+/** The ports whose open connections are kept: the first MOST_KEPT_PORTS of TCP. Takes them checked or unchecked. */
+export function keptPorts<Port>(ports: readonly Port[]): readonly Port[] {
+  return ports.filter((port) => (textAt(port, 'protocol') || 'TCP') === 'TCP').slice(0, MOST_KEPT_PORTS)
 }
 
 const NO_ANNOTATIONS = Object.freeze({})

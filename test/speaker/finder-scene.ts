@@ -51,7 +51,7 @@ export function finderScene(nodes: number, rules: FinderOptions['rules'], clock:
   }
   const [links, log] = [new SimLinks([UPLINK]), createLog('error', () => {})]
   const responder = new Responder({ reflex: new SimReflex(), links, clock, log, excludeInterfaces: [] })
-  const finder = new Finder({ node: 'node-1', finds: true, rules, links, asksOn: () => true, clock })
+  const finder = new Finder({ node: 'node-1', finds: true, rules, links, presence: null, clock })
   const settings = {
     namespace: NAMESPACE,
     node: 'node-1',

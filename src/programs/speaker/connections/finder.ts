@@ -7,11 +7,13 @@ import { type Clock, within } from '../../../lib/clock.ts'
 import { type Family, parseIp } from '../../../lib/ip.ts'
 import type { Link, Links } from '../../../lib/net.ts'
 import type { Model } from '../../../model/model.ts'
+import { keptPorts } from '../../../model/service.ts'
 import { planSearch } from '../../../plan/search.ts'
 import { NodeSegment } from '../../../plan/segment.ts'
 import type { World } from '../../../plan/world.ts'
 import type { Known } from '../catalog.ts'
 import type { Plans } from '../planner.ts'
+import type { Presence } from './presence.ts'
 import { type SearchSurroundings, surroundingsOf } from './surroundings.ts'
 
 export type FinderOptions = Readonly<{
@@ -20,8 +22,8 @@ export type FinderOptions = Readonly<{
   finds: boolean
   rules: Pick<ConnectionRules, 'set' | 'begin' | 'written'>
   links: Pick<Links, 'list' | 'onChange'>
-  /** As `Presence.asksOn`. */
-  asksOn(name: string): boolean | undefined
+  /** Null: there is no member list. Then each Node counts as having the rules, until Kubernetes has lost the Node. */
+  presence: Pick<Presence, 'asksOn'> | null
   clock: Clock
 }>
 
@@ -61,7 +63,7 @@ export class Finder {
     return this.#around?.nodes
   }
 
-  /** Call this when `asksOn` has other answers. */
+  /** Call this when `presence` has other answers. */
   changed(): void {
     this.#segments = null
     for (const listener of this.#listeners) listener()
@@ -81,7 +83,7 @@ export class Finder {
   planned({ service, endpoints }: Known, { l2, bgp }: Plans, world: World): void {
     const { node, finds, rules } = this.#options
     const rejects = bgp?.announce ? service.ingress.flatMap(({ ip }) => parseIp(ip) ?? []) : []
-    const ports = finds ? service.ports.filter(({ protocol }) => protocol === 'TCP') : []
+    const ports = finds ? keptPorts(service.ports) : []
     if (ports.length === 0) return rules.set(service.key, { finds: [], rejects })
     const site = { world, node, segments: this.#segmentsIn(world), answers: l2.announce }
     const { searches, owners } = planSearch(service, endpoints, {
@@ -139,9 +141,11 @@ export class Finder {
     const around = this.#surroundingsOf(model.nodes)
     const isLeaving = (name: string) =>
       !speakers.has(name) || drained?.has(name) || Boolean(model.nodes.get(name)?.leaving)
+    const { node, presence } = this.#options
+    const unlessLost = (name: string) => (model.nodes.get(name)?.isLost ? undefined : true)
     const segmentOf = (family: Family) => {
       const nodes = around[family].flatMap((one) => {
-        const asksOn = one.name === this.#options.node || this.#options.asksOn(one.name)
+        const asksOn = one.name === node || (presence ? presence.asksOn(one.name) : unlessLost(one.name))
         return asksOn === undefined ? [] : { ...one, asksOn }
       })
       return new NodeSegment(nodes, isLeaving)

@@ -63,8 +63,14 @@ export function openConnections(options: ConnectionsOptions): OpenConnections {
     isNode: (name) => finder.nodes?.has(name) ?? true,
     onChange: () => finder.changed(),
   })
-  const asksOn = (name: string) => (membership ? presence.asksOn(name) : true)
-  const finder: Finder = new Finder({ node, finds: mode === 'find', rules, links, asksOn, clock })
+  const finder: Finder = new Finder({
+    node,
+    finds: mode === 'find',
+    rules,
+    links,
+    presence: membership && presence,
+    clock,
+  })
   finder.onSurroundings(() => {
     say()
     if (membership) follow(membership, { node, presence, nodes: finder.nodes })

@@ -27,7 +27,7 @@ export function searchFindings(before: SearchReading, now: SearchReading): reado
   if (fault !== null && before.fault !== null) return [finding('connectionsProgramMissing', fault)]
   if (!finds) return []
   const blocked =
-    'packets that this node passes on cannot leave; let the firewall pass the addresses of Services in OUTPUT'
+    'packets that this node passes on cannot leave; let its firewall accept `ct state untracked` in OUTPUT'
   const isBlocked = counters.blocked > 0 && (counters.blocked > before.counters.blocked || counters.passed === 0)
   return [foundCondition(counters.found), ...(isBlocked ? [finding('connectionsOff', blocked)] : [])]
 }
