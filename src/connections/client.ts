@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 import { connect, type Socket } from 'node:net'
-import { constants } from 'node:os'
 import { getSystemErrorName } from 'node:util'
 import type { Clock, Timer } from '../lib/clock.ts'
 import {
@@ -163,7 +162,7 @@ export class ConnectionRules {
   #hear({ errno, done, counters }: WriterReport): void {
     this.counters = counters
     this.#done = done
-    this.#isFull = errno === constants.errno.E2BIG
+    this.#isFull = errno !== 0 && getSystemErrorName(-errno) === 'E2BIG'
     if (errno !== 0) this.#enter({ code: 'failing', why: refusal(errno) })
     else if (done > 0) this.#enter({ code: 'writing' })
     const waiting = Object.groupBy(this.#waiting, (waiter) => (waiter.done > 0 && waiter.done <= done ? 'over' : 'on'))
