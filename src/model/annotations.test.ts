@@ -14,6 +14,8 @@ const CASES: [annotation: string, label: string, said: RegExp | null][] = [
   ],
   ['metallb.org/loadbalancerIP', '', /did you mean metallb.io\/loadBalancerIPs\?$/],
   ['metallb.universe.io/allow-shared-ip', '', /did you mean metallb.io\/allow-shared-ip\?$/],
+  ['metallb.io/reservation', '', /did you mean ipam.metallb.io\/reservation\?$/],
+  ['ipam.metallb.io/reservation', '', null],
   ['metal3.io/address-pool', '', null],
   ['mylab.example/owner', '', null],
   [

@@ -151,6 +151,8 @@ function oldKind(group: string, plural: string, kind: string): Manifest {
 test('kinds of earlier installations are left', async () => {
   await client.create(oldKind('metallb.io', 'addresspools', 'AddressPool'))
   await client.create(oldKind('frrk8s.metallb.io', 'bgpsessionstates', 'BGPSessionState'))
+  const metadata = { name: 'config', namespace: 'metallb-system' }
+  await client.create({ apiVersion: 'v1', kind: 'ConfigMap', metadata, data: { config: 'address-pools: []' } })
   await commandMends('oldKind')
 })
 

@@ -12,6 +12,7 @@ const CASES: [typed: string, namespace: string, meant: string | RegExp][] = [
   ['ipaddresspools.metallb.io/lan', 'shop', 'pool lan'],
   ['addresses 2001:db8::1', '', 'address 2001:db8::1'],
   ['no node-1', '', 'node node-1'],
+  ['192.0.2.1', '', 'address 192.0.2.1'],
   ['svc', '', /which service\? Write: explain service NAME/],
   ['servce web', '', /did you mean service\?/],
   ['web', '', /"web" cannot be explained; there are service, /],

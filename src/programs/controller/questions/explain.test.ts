@@ -219,3 +219,53 @@ for (const [name, first, links, answering, facts, flags] of PASSED_OVER) {
     )
   })
 }
+
+const POOL = { 'metallb.io/address-pool': 'lan' }
+const CLASS = (loadBalancerClass: string) => ({ type: 'LoadBalancer', loadBalancerClass })
+const NOT_OURS: [name: string, spec: object, annotations: Record<string, string>, answer: RegExp, codes: string[]][] = [
+  ['the type was forgotten', { type: 'ClusterIP' }, POOL, /^it is of type ClusterIP, /, ['notLoadBalancer']],
+  ['a Service that asks for nothing', { type: 'NodePort' }, {}, /^it is of type NodePort, /, []],
+  ['a Service with externalIPs', { externalIPs: ['203.0.113.1'] }, POOL, /^it is of type ClusterIP, /, []],
+  ['a class that was meant for us', CLASS('metallb'), {}, /create it again without/, ['otherClass']],
+  ['the class of a program that is silent', CLASS('example.org/lb'), {}, /no other program has given it an/, []],
+]
+for (const [name, spec, annotations, answer, codes] of NOT_OURS) {
+  test(`not our LoadBalancer: ${name}`, async () => {
+    const sections = { spec: { ports: [{ port: 80 }], ...spec } }
+    const objects = [...OBJECTS, core('Service', 'c', sections, { namespace: 'shop', annotations })]
+    const document = await asked('service', 'c', { objects })
+    assert.match(document.answer, answer)
+    assert.deepEqual(
+      document.findings.map(({ code }) => code),
+      codes,
+    )
+  })
+}
+
+test('a Service that binds a reservation asks for it', async () => {
+  const objects = [...OBJECTS, service('c', { 'ipam.metallb.io/reservation': 'door' })]
+  assert.match(String(factsOf(await asked('service', 'c', { objects }))[0]), /asks for \S+reservation: door/)
+})
+
+const OUTSIDE: [kind: string, name: string, pools: string, announcer: string, isTold: boolean][] = [
+  ['service', 'a', 'lan', 'node-1', true],
+  ['service', 'a', 'far and lan', 'node-1', true],
+  ['service', 'a', 'lan-2', 'node-1', false],
+  ['service', 'a', 'lan', 'node-2', false],
+  ['address', '192.0.2.1', 'lan', 'node-1', true],
+  ['pool', 'lan', 'lan', 'node-2', true],
+  ['pool', 'vip', 'lan', 'node-1', false],
+]
+for (const [kind, name, pools, announcer, isTold] of OUTSIDE) {
+  test(`${kind} ${name}, announced by ${announcer}, while node-1 is outside the network of ${pools}`, async () => {
+    const message = `pool ${pools} is announced on Layer 2, and no network of this node contains it`
+    const conditions = [{ type: 'metallb.io/poolOutsideNetworks', status: 'True', message }]
+    const states = () => Promise.resolve([{ metadata: { name: 'speaker-node-1' }, status: { conditions } }])
+    const announcers = new Map([['shop/a', [{ node: announcer, protocol: 'layer2' } as const]]])
+    const { findings } = await asked(kind, name, { cluster: { ...NO_CLUSTER, states }, announcers })
+    assert.equal(
+      findings.some(({ code }) => code === 'poolOutsideNetworks'),
+      isTold,
+    )
+  })
+}

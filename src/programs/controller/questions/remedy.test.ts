@@ -41,6 +41,11 @@ END`,
     ],
   ],
   [
+    'the requested address has a prefix length',
+    [LAN, l2('all'), HERE, asks('loadBalancerIPs', '192.0.2.7/32')],
+    ['kubectl annotate -n shop service web --overwrite metallb.io/loadBalancerIPs=192.0.2.7'],
+  ],
+  [
     'the pool is full',
     [FULL, l2('all'), HERE, service('a'), service('web')],
     [

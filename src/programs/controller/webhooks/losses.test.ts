@@ -28,6 +28,20 @@ const CASES: [name: string, beside: KubeObject[], old: KubeObject, fresh: KubeOb
       null,
       /^2 Services lose their addresses with IPAddressPool lan: shop.db and shop.web$/,
     ],
+    [
+      'a pool is renamed, and the advertisement has only the old name',
+      [replacing(pool('office', ['192.0.2.0/28']), 'lan'), l2('a', { ipAddressPools: ['lan'] })],
+      LAN,
+      null,
+      /^2 Services lose their last advertisement with IPAddressPool lan: shop.db and shop.web; name pool office in an/,
+    ],
+    [
+      'a pool is renamed, and stays advertised',
+      [replacing(pool('office', ['192.0.2.0/28']), 'lan'), ALL],
+      LAN,
+      null,
+      null,
+    ],
     ['an unused pool is deleted', [LAN], pool('b', ['198.51.100.0/28']), null, null],
     [
       'a pool shrinks',
