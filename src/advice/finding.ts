@@ -30,6 +30,12 @@ export function concerned({ concerns = [] }: Finding, kind: string): readonly st
   return concerns.flatMap((one) => (one.startsWith(`${kind} `) ? one.slice(kind.length + 1) : []))
 }
 
+/** The pools of which a speaker says that they do not fit the networks of its node. */
+export function poolsNamedIn({ code, message }: Finding): readonly string[] {
+  if (code !== 'poolOutsideNetworks' && code !== 'poolInsideNetwork') return []
+  return /^pool (.*?) is announced /.exec(message)?.[1]?.split(/, | and /) ?? []
+}
+
 /** What a finding is about, for people: `node-1; BGPPeer tor; 12 Services: a/b, a/c and 10 more`. May be ''. */
 export function headOf(finding: Finding): string {
   const services = concerned(finding, 'Service')
@@ -65,7 +71,7 @@ const COMMANDS: Readonly<Record<string, RegExp>> = {
     /^kubectl label node \w[\w.-]* node\.kubernetes\.io\/exclude-from-external-load-balancers-$/,
   nodeWaits: /^kubectl metallb settle \w[\w.-]*$/,
   nodeLeaving: /^kubectl metallb undrain \w[\w.-]*$/,
-  oldKind: /^kubectl delete crd \w[\w.-]*$/,
+  oldKind: /^kubectl (?:delete crd \w[\w.-]*|-n \w[\w-]* delete configmap config)$/,
   reversePathFilter: /^sysctl -w( net\.ipv4\.conf\.[\w/@-]+\.rp_filter=2)+$/,
   speakersForbidden: /^kubectl label namespace \w[\w-]* pod-security\.kubernetes\.io\/enforce=privileged$/,
 }

@@ -12,6 +12,7 @@ import type { KubeObject } from '../lib/object.ts'
 import { type Fields, listAt } from '../lib/unchecked.ts'
 import {
   type AnnotationName,
+  annotation,
   hasAnnotation,
   LEGACY_PREFIX,
   meantBy,
@@ -59,6 +60,9 @@ function* ofService({ object, service, model, ledger }: ServiceSituation): Gener
   const set = (patch: Fields, caution = ''): Proposal => ({ object, patch, caution })
   const annotate = (annotations: Annotations, caution = '') => set({ metadata: { annotations } }, caution)
   yield* corrections({ object, service })
+  const wanted = annotation(service, 'loadBalancerIPs') ?? ''
+  const bare = wanted.replaceAll(/\/\d+/g, '')
+  if (bare !== wanted) yield annotate({ [`${PREFIX}loadBalancerIPs`]: bare })
   const { pool: asked } = requestOf(service)
   const meant = ledger.pool(asked) ? undefined : nearest(asked, namesOf(model.pools))
   if (meant !== undefined) yield annotate({ [`${PREFIX}address-pool`]: meant })

@@ -29,3 +29,18 @@ export function whyUnserved(service: Service, { pools, poolIndex }: Model): Unse
   const cure = `add ${quote(name)} to --lb-class, or to spec.announceClasses of the pool if another program writes the address`
   return { annotation, message: `${foreign}, so annotation ${quote(annotation)} has no effect; ${cure}` }
 }
+
+/** Whether a Service of another class has no address, and the name of the class says that its author meant us. */
+export function isClassMistaken({ ingress, loadBalancerClass: name }: Service, { pools }: Model): boolean {
+  if (ingress.length > 0 || name === null) return false
+  return /metal+-?lb/i.test(name) && !pools.some(({ announceClasses }) => announceClasses.includes(name))
+}
+
+/** Why a Service of another class has no address, and what helps. */
+export function whyWaiting(service: Service): string {
+  const cure =
+    service.loadBalancerClass === null
+      ? 'create it again with a class of --lb-class'
+      : 'create it again without spec.loadBalancerClass or with ours, or add its class to --lb-class'
+  return `this load balancer does not handle Services with ${classOf(service)}, and no other program has given it an address; to get one here, ${cure}`
+}

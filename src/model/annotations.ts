@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Annotations with which a Service asks for something: MetalLB's current keys, and the older ones, still supported. */
 import { nearest } from '../lib/nearest.ts'
+import { BINDS } from './reservation.ts'
 import type { Service } from './service.ts'
 import { alternatives, quote } from './wording.ts'
 
@@ -84,6 +85,7 @@ export function nameIn(key: string): string | null {
 /** The annotation that was probably meant by an unknown one. A truncated name may differ more than a misspelt one. */
 export function meantBy(key: string): string | undefined {
   const name = key.slice(key.indexOf('/') + 1)
+  if (BINDS.endsWith(`/${name}`)) return BINDS
   const whole = name.length < 4 ? undefined : NAMES.find((known) => known.startsWith(name))
   return whole === undefined ? nearest(PREFIX + name, KEYS) : PREFIX + whole
 }

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Kinds that earlier installations have left in the cluster, and that mislead people. */
-import { isThere, type KubeApi, KubeFault } from '../../kube/api.ts'
-import { CUSTOM_RESOURCE_DEFINITIONS, pathOf } from '../../kube/resource.ts'
+import { isThere, type KubeApi, KubeFault, orNull } from '../../kube/api.ts'
+import { CONFIG_MAPS, CUSTOM_RESOURCE_DEFINITIONS, pathOf } from '../../kube/resource.ts'
 import type { Log } from '../../lib/log.ts'
+import { textAt } from '../../lib/unchecked.ts'
 
 /** Name of the definition, and what is wrong as long as it exists. */
 const KINDS: readonly (readonly [name: string, message: string])[] = [
@@ -26,7 +27,16 @@ export async function oldKindsIn(api: Pick<KubeApi, 'request'>): Promise<readonl
   return found
 }
 
-/** Logs them. A failed request is only mentioned. */
+/** Returns such a sentence if the namespace has the ConfigMap of MetalLB 0.12, which many blogs show. Throws KubeFault. */
+export async function oldConfigMapIn(api: Pick<KubeApi, 'request'>, namespace: string): Promise<readonly string[]> {
+  const map = await orNull(api.request({ method: 'GET', path: pathOf(CONFIG_MAPS, { namespace, name: 'config' }) }))
+  if (textAt(map, 'data', 'config') === '') return []
+  const message =
+    'the ConfigMap config is for MetalLB 0.12, and is not read: move its addresses to an IPAddressPool, and announce that with an L2Advertisement or a BGPAdvertisement; then'
+  return [`${message}: run kubectl -n ${namespace} delete configmap config`]
+}
+
+/** Logs the old kinds. A failed request is only mentioned. */
 export async function warnOfOldKinds(api: KubeApi, log: Log): Promise<void> {
   try {
     for (const sentence of await oldKindsIn(api)) log.warn(sentence, { event: 'oldKind' })

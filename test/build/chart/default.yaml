@@ -745,6 +745,11 @@ rules:
   - apiGroups: [ipam.metallb.io]
     resources: [addressreservations]
     verbs: [list, watch, create, patch, delete]
+  # For metallb doctor: the configuration of MetalLB 0.12, which has no effect.
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [config]
+    verbs: [get]
   # For metallb doctor: a wrong object that the webhooks should refuse. It is a dry run, so nothing is stored.
   - apiGroups: [metallb.io]
     resources: [communities]

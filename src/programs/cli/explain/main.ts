@@ -3,6 +3,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { EXPLAINED_KINDS, type ExplainDocument } from '../../../advice/explain-document.ts'
+import { parseIp } from '../../../lib/ip.ts'
 import { nearest } from '../../../lib/nearest.ts'
 import { quote } from '../../../model/wording.ts'
 import { askController } from '../ask-daemon.ts'
@@ -62,6 +63,7 @@ const SYNONYMS: ReadonlyMap<string, string> = new Map([
  */
 export function subjectOf(words: readonly string[], namespace: string): Readonly<{ kind: string; name: string }> {
   const [typed = '', ...parts] = words.join('/').split('/')
+  if (parts.length === 0 && parseIp(typed)) return { kind: 'address', name: typed }
   const word = typed.toLowerCase().replace(/\.metallb\.io$/, '')
   const kinds = [word, word.replace(/s$/, ''), word.replace(/es$/, '')].map((one) => SYNONYMS.get(one) ?? one)
   const kind = kinds.find((one) => KINDS.includes(one))

@@ -4,7 +4,7 @@ import type { Finding } from '../../../advice/finding.ts'
 import { type Backends, remarksOn, withPods } from '../../../advice/pods.ts'
 import type { ServiceRow } from '../../../advice/status-document.ts'
 import type { KubeObject } from '../../../lib/object.ts'
-import { unknownAnnotations } from '../../../model/annotations.ts'
+import { annotation, unknownAnnotations } from '../../../model/annotations.ts'
 import type { Service } from '../../../model/service.ts'
 import type { ControllerView } from '../controller.ts'
 import type { ServiceEntry } from '../services.ts'
@@ -38,7 +38,17 @@ export function withBackends(row: ServiceRow, all: ReadonlyMap<string, Backends>
 
 /** Annotations and labels of our Services that look like ours and have no effect. */
 export function misspeltIn({ services }: ControllerView): readonly Finding[] {
-  return [...services.values()].flatMap(({ service }) => (service.type === 'LoadBalancer' ? misspeltOf(service) : []))
+  return [...services.values()].flatMap(({ service }) =>
+    service.type === 'LoadBalancer' ? misspeltOf(service) : wrongTypeOf(service),
+  )
+}
+
+/** A Service of another type that asks for an address. With externalIPs, it has one already. */
+function wrongTypeOf(service: Service): readonly Finding[] {
+  const wish = (['loadBalancerIPs', 'address-pool'] as const).find((name) => annotation(service, name))
+  if (wish === undefined || service.externalIps.length > 0) return []
+  const message = `a Service of type ${service.type} gets no address; set spec.type: LoadBalancer, or remove the annotation ${wish}`
+  return [{ code: 'notLoadBalancer', severity: 'warning', message, fix: '', concerns: [`Service ${service.key}`] }]
 }
 
 /** The page asks all the time, and a tenant decides how many keys have to be compared. */

@@ -3,7 +3,7 @@
 import type { Finding } from '../../../advice/finding.ts'
 import { addressesOf } from '../../../ipam/address-lists.ts'
 import { Clashes } from '../../../ipam/clashes.ts'
-import { whyUnserved } from '../../../ipam/unserved.ts'
+import { isClassMistaken, whyUnserved, whyWaiting } from '../../../ipam/unserved.ts'
 import { listedPart, type Service } from '../../../model/service.ts'
 import { list } from '../../../model/wording.ts'
 import type { ControllerView } from '../controller.ts'
@@ -25,6 +25,7 @@ export async function clashesIn(view: ControllerView): Promise<readonly Finding[
   const unservedOf = (service: Service) => {
     const unserved = whyUnserved(service, model)
     if (unserved) return [warning(service, 'otherClass', unserved.message)]
+    if (isClassMistaken(service, model)) return [warning(service, 'otherClass', whyWaiting(service))]
     const listed = listedPart(service, model.poolIndex, (address) => ledger.isLeased(address))
     const addresses = listed ? addressesOf(listed) : []
     if (addresses.length === 0 || announcers?.has(service.key) !== false) return []

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Whether speakers announce a LoadBalancer of a class that is not ours, and what would make them. */
 import { addressesOf } from '../../../ipam/address-lists.ts'
-import { whyUnserved } from '../../../ipam/unserved.ts'
+import { whyUnserved, whyWaiting } from '../../../ipam/unserved.ts'
 import { classOf, listedPart, type Service } from '../../../model/service.ts'
 import { list } from '../../../model/wording.ts'
 import { holdingOf } from '../../../plan/eligibility.ts'
@@ -10,6 +10,12 @@ import { nodeSteps, onEachNode } from './explain-service.ts'
 import { Rehearsal, worldOf } from './rehearsal.ts'
 
 const PLAIN = { code: null, since: null, steps: [], history: [], remedy: null } as const
+
+/** The answer about a Service whose type is not LoadBalancer. */
+export function explainOtherType({ key, type }: Service): Explanation {
+  const answer = `it is of type ${type}, and only Services of type LoadBalancer get an address`
+  return { ...PLAIN, answer, concerns: [`Service ${key}`] }
+}
 
 /** Everything that we know about a Service of another class. */
 export async function explainForeign(service: Service, { view, cluster, status }: Sources): Promise<Explanation> {
@@ -20,6 +26,7 @@ export async function explainForeign(service: Service, { view, cluster, status }
   const ledger = await new Rehearsal({ view, key: service.key, endpoints: [], speakers: null }).ledgerOf(model)
   const unserved = whyUnserved(service, model)
   if (unserved) return { ...common, answer: unserved.message, code: 'otherClass' }
+  if (service.ingress.length === 0) return { ...common, answer: whyWaiting(service) }
   const listed = listedPart(service, model.poolIndex, (address) => ledger.isLeased(address))
   const holding = listed && holdingOf(listed, model)
   if (!listed || !holding?.ok) return common

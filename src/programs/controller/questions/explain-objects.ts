@@ -39,6 +39,7 @@ export function explainAddress(ip: string, { view, status, heard }: Sources): Ex
       ...promised.map(({ name }) => `AddressReservation ${name}`),
       ...(pool && taken?.by === 'node' ? [`IPAddressPool ${pool.name}`] : []),
     ],
+    network: users[0],
     steps: [
       ...(holders.length === 0 ? [] : [{ title: 'Services', facts: serviceFacts(users, foreign) }]),
       ...(heard ? [linkStep(heard, users)] : []),
@@ -75,6 +76,7 @@ export function explainPool(pool: Pool, { view, status }: Sources): Explanation 
     ...QUIET,
     answer: `${fills.join(', ')}${pool.autoAssign ? '' : '; only Services that name it get addresses of it'}${next.length > 0 ? `; ${nextText({ next })}` : ''}`,
     concerns: [`IPAddressPool ${pool.name}`, ...waiting.map(({ service }) => `Service ${service}`)],
+    network: { pool: pool.name },
     steps: [
       { title: 'Announced', facts: announced.length === 0 ? [nobody] : announced },
       { title: 'Services', facts: serviceFacts([...waiting, ...own], foreign) },

@@ -23,6 +23,7 @@ import type { Endpoint } from '../../../model/endpoint.ts'
 import { FLEET_ADDRESS, fleetRouteOf, isMember } from '../../../model/fleet.ts'
 import type { Model } from '../../../model/model.ts'
 import type { Pool } from '../../../model/pool.ts'
+import { BINDS } from '../../../model/reservation.ts'
 import type { Service } from '../../../model/service.ts'
 import { list } from '../../../model/wording.ts'
 import { planBgp } from '../../../plan/bgp.ts'
@@ -80,6 +81,7 @@ export async function explainService(
   return {
     answer: [answerOf(withoutCommand(row)), ...(row.remarks ?? [])].join('; '),
     concerns: [`Service ${service.key}`, ...(inside.length > 0 ? [`IPAddressPool ${row.pool}`] : [])],
+    network: row,
     code: row.code,
     since: row.since,
     steps: [
@@ -159,12 +161,13 @@ function requestStep(service: Service): ExplainStep {
     const value = annotation(service, name)
     return value === undefined ? [] : `${PREFIX}${name}: ${value}`
   })
-  const shared = service.annotations[FLEET_ADDRESS]
   const all = [
     ...wishes,
     ...(loadBalancerIp === '' ? [] : [`spec.loadBalancerIP: ${loadBalancerIp}`]),
     ...(externalIps.length === 0 ? [] : [`spec.externalIPs: ${externalIps.join(' ')}`]),
-    ...(shared === undefined ? [] : [`${FLEET_ADDRESS}: ${shared}`]),
+    ...[BINDS, FLEET_ADDRESS].flatMap((key) =>
+      key in service.annotations ? `${key}: ${service.annotations[key]}` : [],
+    ),
   ]
   const facts = [
     fact(

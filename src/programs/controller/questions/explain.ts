@@ -2,14 +2,15 @@
 /** Makes the document `explain` for the thing that somebody asks about. */
 
 import { EXPLAINED_KINDS, type ExplainDocument, type ExplainedKind } from '../../../advice/explain-document.ts'
+import { concerned, type Finding, poolsNamedIn } from '../../../advice/finding.ts'
 import type { LinkAnswers } from '../../../advice/link-answers.ts'
-import type { StatusDocument } from '../../../advice/status-document.ts'
+import type { AnnouncedBy, StatusDocument } from '../../../advice/status-document.ts'
 import { formatIp, parseIp } from '../../../lib/ip.ts'
 import { nearest } from '../../../lib/nearest.ts'
 import { list, namesOf, quote } from '../../../model/wording.ts'
 import type { History } from '../../listeners/history.ts'
 import type { ForeignEntry, ServiceEntry } from '../services.ts'
-import { explainForeign } from './explain-foreign.ts'
+import { explainForeign, explainOtherType } from './explain-foreign.ts'
 import { explainAddress, explainNode, explainPeer, explainPool } from './explain-objects.ts'
 import { explainService } from './explain-service.ts'
 import { type StatusSources, statusOf } from './status.ts'
@@ -26,9 +27,14 @@ export type Sources = Origins & Readonly<{ status: StatusDocument }>
 
 export type Asked = Readonly<{ kind: string; name: string; nowMs: number }>
 
-/** `concerns`: the objects whose findings belong to the answer. Only findings make it an answer about trouble. */
+/**
+ * `concerns`: the objects whose findings belong to the answer. Only findings make it an answer about trouble.
+ * `network`: so does what speakers say about the network of this pool; with `announcers`, only what these say.
+ */
 export type Explanation = Pick<ExplainDocument, 'answer' | 'code' | 'since' | 'steps' | 'history' | 'remedy'> &
-  Readonly<{ concerns: readonly string[] }>
+  Readonly<{ concerns: readonly string[]; network?: PoolInUse | undefined }>
+
+type PoolInUse = Readonly<{ pool: string | null; announcers?: readonly AnnouncedBy[] | null }>
 
 /** Never throws for a wrong name: the document then says what was probably meant. */
 export async function explain(origins: Origins, { kind, name, nowMs }: Asked): Promise<ExplainDocument> {
@@ -39,10 +45,19 @@ export async function explain(origins: Origins, { kind, name, nowMs }: Asked): P
   const about = await explanationOf({ ...origins, status }, known, name)
   const common = { at: status.at, version: status.version, kind: known, name }
   if (typeof about === 'string') return { ...common, found: false, ...NOTHING, answer: about }
-  const { concerns, ...rest } = about
+  const { concerns, network, ...rest } = about
   const meant = new Set(concerns)
-  const findings = status.findings.filter((finding) => finding.concerns?.some((one) => meant.has(one)))
+  const findings = status.findings.filter(
+    (finding) => finding.concerns?.some((one) => meant.has(one)) || (network && isAbout(finding, network)),
+  )
   return { ...common, found: true, ...rest, isTrouble: findings.length > 0, findings }
+}
+
+/** Whether speakers say that this pool does not fit the networks of their nodes. */
+function isAbout(finding: Finding, { pool, announcers }: PoolInUse): boolean {
+  if (pool === null || !poolsNamedIn(finding).includes(pool)) return false
+  const nodes = new Set(concerned(finding, 'Node'))
+  return announcers?.some(({ node }) => nodes.has(node)) ?? true
 }
 
 const NOTHING = { isTrouble: true, findings: [], code: null, since: null, steps: [], history: [], remedy: null }
@@ -54,6 +69,7 @@ async function explanationOf(sources: Sources, kind: ExplainedKind, name: string
     case 'service': {
       const entry = serviceNamed(sources, name)
       if (typeof entry === 'string') return entry
+      if (entry.service.type !== 'LoadBalancer') return explainOtherType(entry.service)
       return await ('object' in entry ? explainService(entry, sources) : explainForeign(entry.service, sources))
     }
     case 'address': {
@@ -77,15 +93,16 @@ async function explanationOf(sources: Sources, kind: ExplainedKind, name: string
   }
 }
 
-/** Finds a Service without its namespace, too, if only one has the name. */
+/** Finds a Service without its namespace, too, if only one has the name. LoadBalancers go before other types. */
 function serviceNamed({ view: { services } }: Origins, name: string): ServiceEntry | ForeignEntry | string {
   const keys = [...services.values(), ...services.foreign.values()].flatMap(({ service }) =>
     service.type === 'LoadBalancer' ? service.key : [],
   )
-  const alike = name.includes('/') ? [] : keys.filter((key) => key.endsWith(`/${name}`))
+  const among = (some: readonly string[]) => some.filter((key) => key.endsWith(`/${name}`))
+  const alike = among(keys).length > 0 ? among(keys) : among([...services.keys()])
   const wanted = alike.length === 1 ? (alike[0] ?? '') : name
   const entry = services.get(wanted) ?? services.foreign.get(wanted)
-  if (entry?.service.type === 'LoadBalancer') return entry
+  if (entry) return entry
   if (alike.length > 1) return `there are several: ${list(alike.toSorted())}`
   const others = name.includes('/') ? keys : keys.map((key) => key.slice(key.indexOf('/') + 1))
   return missing('Service of type LoadBalancer', name, others)

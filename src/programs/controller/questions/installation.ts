@@ -8,7 +8,7 @@ import { type Clock, within } from '../../../lib/clock.ts'
 import { Fault } from '../../../lib/fault.ts'
 import { textAt } from '../../../lib/unchecked.ts'
 import type { BarredSpeakers } from '../barred-speakers.ts'
-import { oldKindsIn } from '../old-kinds.ts'
+import { oldConfigMapIn, oldKindsIn } from '../old-kinds.ts'
 import { whyUncalled } from './webhook-trial.ts'
 
 export type InstallationPlace = Readonly<{
@@ -39,7 +39,10 @@ async function factsIn(place: InstallationPlace): Promise<InstallationFacts> {
   const [barred, kubeProxy, oldKinds, uncalled] = await Promise.all([
     lookup(clock, place.barred.obstacle()),
     lookup(clock, kubeProxyIn(api)),
-    lookup(clock, oldKindsIn(api)),
+    lookup(
+      clock,
+      Promise.all([oldKindsIn(api), oldConfigMapIn(api, place.namespace)]).then((found) => found.flat()),
+    ),
     lookup(clock, place.hasWebhooks ? whyUncalled(place) : Promise.resolve(null)),
   ])
   return { barred, kubeProxy, oldKinds, uncalled }

@@ -22,7 +22,7 @@ export type ObjectChange = Readonly<{ old: KubeObject; fresh: KubeObject | null 
 
 const ADVERTISEMENTS = new Set(['L2Advertisement', 'BGPAdvertisement'])
 
-/** The warning about the Services that lose their address or their last advertisement; none if no Service does. */
+/** The warnings about the Services that lose their address or their last advertisement; none if no Service does. */
 export function lossesBy({ old, fresh }: ObjectChange, { objects, namespace, services }: RunningCluster): string[] {
   const { kind, metadata } = old
   const isPool = kind === 'IPAddressPool'
@@ -30,19 +30,27 @@ export function lossesBy({ old, fresh }: ObjectChange, { objects, namespace, ser
   const others = objects.filter((object) => keyOfObject(object) !== keyOfObject(old))
   const before = draftModel([...others, old], { namespace }).model
   const after = draftModel(fresh ? [...others, fresh] : others, { namespace }).model
-  const loses = (service: Service) => {
-    if (!isPool) return isAdvertised(service, before) && !isAdvertised(service, after)
+  const isDropped = (service: Service) => {
     const isOrphan = fresh === null && annotation(service, 'address-pool') === metadata.name
-    return poolOf(service, before) !== undefined && (isOrphan || poolOf(service, after) === undefined)
+    return isPool && poolOf(service, before) !== undefined && (isOrphan || poolOf(service, after) === undefined)
   }
-  const keys = [...services].flatMap((service) => (loses(service) ? service.key : [])).toSorted()
-  if (keys.length === 0) return []
-  const isOne = keys.length === 1
-  const who = isOne ? '1 Service loses its' : `${keys.length} Services lose their`
-  const what = isPool ? `address${isOne ? '' : 'es'}` : 'last advertisement'
-  const cause = `${fresh ? 'this change of ' : ''}${kind} ${metadata.name}`
-  const cure = isPool ? (fresh ? '; keep the addresses in use in a pool' : '') : '; create another one for the pool'
-  return [`${who} ${what} with ${cause}: ${list(keys)}${cure}`]
+  const all = [...services]
+  const dropped = all.filter(isDropped)
+  const silenced = all.filter((one) => isAdvertised(one, before) && !isAdvertised(one, after) && !isDropped(one))
+  const heirs = new Set(silenced.flatMap((service) => poolOf(service, after)?.name ?? []))
+  const advertise = isPool ? `name pool ${list([...heirs])} in an advertisement` : 'create another one for the pool'
+  const cause = `with ${fresh ? 'this change of ' : ''}${kind} ${metadata.name}`
+  const addresses = dropped.length === 1 ? 'address' : 'addresses'
+  return [
+    ...warningOf(dropped, `${addresses} ${cause}`, fresh ? '; keep the addresses in use in a pool' : ''),
+    ...warningOf(silenced, `last advertisement ${cause}`, `; ${advertise}`),
+  ]
+}
+
+function warningOf(losers: readonly Service[], what: string, cure: string): string[] {
+  const keys = losers.map(({ key }) => key).toSorted()
+  const who = keys.length === 1 ? '1 Service loses its' : `${keys.length} Services lose their`
+  return keys.length === 0 ? [] : [`${who} ${what}: ${list(keys)}${cure}`]
 }
 
 function poolOf({ ingress }: Service, { poolIndex }: Model): Pool | undefined {
