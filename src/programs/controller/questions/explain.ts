@@ -99,7 +99,8 @@ function serviceNamed({ view: { services } }: Origins, name: string): ServiceEnt
     service.type === 'LoadBalancer' ? service.key : [],
   )
   const among = (some: readonly string[]) => some.filter((key) => key.endsWith(`/${name}`))
-  const alike = among(keys).length > 0 ? among(keys) : among([...services.keys()])
+  const alike =
+    among(keys).length > 0 ? among(keys) : among(Array.from(services.values(), ({ service }) => service.key))
   const wanted = alike.length === 1 ? (alike[0] ?? '') : name
   const entry = services.get(wanted) ?? services.foreign.get(wanted)
   if (entry) return entry
