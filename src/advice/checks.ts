@@ -149,6 +149,7 @@ export const CHECKS: readonly Check[] = [
   },
   ofServices('no speaker hears wrong answers when it asks for an address', ({ state }) => state === 'disputed'),
   { group: 'services', title: 'no other machine claims an address', find: findConflicts },
+  onNodes('services', 'the health checks of Services pass somewhere', 'healthCheckNeverPassed'),
   onNodes('services', 'no router answers for our addresses by proxy ARP', 'proxyArp'),
 ]
 
@@ -168,7 +169,9 @@ function onNodes(group: Check['group'], title: string, ...codes: readonly NodeCo
         const missed = unreachedIn(sentence)
         // That others miss a dead speaker is no cause of its own.
         if (condition['status'] !== 'True' || (missed.length > 0 && missed.every((one) => dead.has(one)))) return []
-        return findingIn(sentence, { code, severity: NODE_CODES[code], concerns: [`Node ${node}`] })
+        const services = /^the health check of ([\w/, -]{1,400}) has passed/.exec(sentence)?.[1]?.split(', ', 3)
+        const concerns = services?.map((key) => `Service ${key}`) ?? [`Node ${node}`]
+        return findingIn(sentence, { code, severity: NODE_CODES[code], concerns })
       })
     })
   }

@@ -15,6 +15,7 @@ export const NODE_CODES = {
   bgpPortTaken: 'warning',
   interfaceMissing: 'warning',
   noCarrier: 'warning',
+  healthCheckNeverPassed: 'warning',
   nodeWaits: 'warning',
   poolOutsideNetworks: 'warning',
   poolInsideNetwork: 'warning',

@@ -176,6 +176,7 @@ function openReports(parts: Reported, { kube, flags, ...place }: Told): Reports 
     report: (report) => reports.found(findingsOf(report), 'look'),
     event: (one) => reports.event(one),
   })
+  parts.membership?.onFindings((findings) => reports.found(findings, 'health'))
   parts.membership?.failback?.onFindings((findings) => reports.found(findings, 'failback'))
   routing.onReadings(() => reports.sessionsChanged())
   return reports

@@ -38,7 +38,13 @@ function rig({ probesAnyPort = true } = {}) {
   const healthy = new Set<GateKey>()
   /** Gates that do not answer before the probe gives up. */
   const hanging = new Set<GateKey>()
-  const seen = { probes: [] as string[], states: [] as GateStates[], events: [] as string[], lines: [] as string[] }
+  const seen = {
+    probes: [] as string[],
+    states: [] as GateStates[],
+    events: [] as string[],
+    lines: [] as string[],
+    found: [] as string[],
+  }
   const opened = Promise.withResolvers<void>()
   let probers = 0
   const gates = new HealthGates({
@@ -49,6 +55,7 @@ function rig({ probesAnyPort = true } = {}) {
     }),
     probesAnyPort,
     address: () => '192.0.2.1',
+    found: (findings) => seen.found.push(findings.map(({ message }) => message.split(',')[0]).join()),
     onStates: (states) => seen.states.push(states),
     event: ({ object, type, reason, uid, message }) => {
       assert.match(
@@ -233,6 +240,20 @@ test('closed, also while the prober is being loaded, it probes nothing and tells
   gates.planned(announced('a/dns', HEALTHZ))
   await clock.advance(FALLEN_MS)
   assert.deepEqual([probes, states, probers(), clock.waiting], [[], [], 0, 0])
+})
+
+test('a check that has never passed is a finding until it passes, or its Service goes', async () => {
+  const { gates, ready, clock, healthy, found } = rig()
+  gates.planned(announced('a/web'))
+  await ready()
+  await clock.advance(FALLEN_MS)
+  gates.planned(gone('a/web'))
+  gates.planned(announced('a/dns'))
+  await clock.advance(FALLEN_MS)
+  healthy.add('8080/')
+  await clock.advance(RISEN_MS + INTERVAL_MS)
+  const [web, dns] = ['a/web', 'a/dns'].map((key) => `the health check of ${key} has passed on no node`)
+  assert.deepEqual(found, [web, '', dns, ''])
 })
 
 type Rig = ReturnType<typeof rig>

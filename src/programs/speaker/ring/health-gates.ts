@@ -4,6 +4,7 @@
  * that never answered anywhere. The ring has room for a limited number of gates, of which each namespace has its share;
  * only these are probed. The prober is loaded with the first Service that asks for it.
  */
+import type { Finding } from '../../../advice/finding.ts'
 import type { Gates, GatesOptions } from '../../../health/gates.ts'
 import type { Clock, Timer } from '../../../lib/clock.ts'
 import type { Log } from '../../../lib/log.ts'
@@ -26,6 +27,8 @@ export type HealthGatesOptions = Readonly<{
   /** Tells other members our states. */
   onStates(states: GateStates): void
   event(event: EventWrite): void
+  /** Gets the finding `healthCheckNeverPassed` when it changes, or none when it is over. */
+  found?(findings: readonly Finding[]): void
   /** Unset: probes use HTTP. */
   openProbe?(at: Pick<HealthGatesOptions, 'address'>): GatesOptions['probe']
 }>
@@ -34,6 +37,9 @@ type Wish = Readonly<{ gate: GateKey; announces: boolean; uid: string }>
 
 /** Changes within this time are told together, so that ports that come and go do not flood the ring. */
 const TOGETHER_MS = 100
+
+/** A condition has room for so many Services. The others are named when these are mended. */
+const MOST_NAMED = 3
 
 /** What members tell about gates. */
 type Heard = Pick<GateTally, 'isPassed' | 'takeChanged'>
@@ -51,6 +57,8 @@ export class HealthGates {
   readonly #everPassed = new Set<GateKey>()
   /** Services that have had their warning. */
   readonly #warned = new Set<string>()
+  /** Those of them that this node announces, and whose gate still has not passed. */
+  readonly #ignored = new Set<string>()
   /** Services whose gate has had another result since they were planned. */
   readonly #rechecked = new Set<string>()
   #tally: Heard | null = null
@@ -93,6 +101,7 @@ export class HealthGates {
   heard(tally: Heard): void {
     this.#tally = tally
     for (const gate of this.#chosen) if (tally.isPassed(gate)) this.#everPassed.add(gate)
+    for (const service of this.#ignored) this.#warn(service)
     for (const gate of tally.takeChanged())
       for (const service of this.#shares.servicesOf(gate)) this.#rechecked.add(service)
   }
@@ -206,12 +215,27 @@ export class HealthGates {
     this.#options.onStates(states)
   }
 
+  #noteIgnored(service: string, isIgnored: boolean): void {
+    if (isIgnored === this.#ignored.has(service)) return
+    if (isIgnored) this.#ignored.add(service)
+    else this.#ignored.delete(service)
+    const message =
+      `the health check of ${this.#ignored.values().take(MOST_NAMED).toArray().join(', ')} has passed on no node, so it ` +
+      'is ignored; let the port of the annotation healthCheckNodePort answer 200, or remove the annotation'
+    const finding = { code: 'healthCheckNeverPassed', severity: 'warning', message, fix: '' } as const
+    this.#options.found?.(this.#ignored.size > 0 ? [finding] : [])
+  }
+
   /** Warns once per Service, from the node that announces it nevertheless. */
   #warn(service: string): void {
     const wish = this.#wishes.get(service)
-    if (!wish?.announces || this.#warned.has(service) || this.#everPassed.has(wish.gate)) return
+    const isIgnored =
+      wish?.announces === true &&
+      !this.#everPassed.has(wish.gate) &&
+      this.#gates?.stateOf(gateOfKey(wish.gate)) === 'failing'
+    this.#noteIgnored(service, isIgnored)
+    if (!isIgnored || this.#warned.has(service)) return
     const { port, path } = gateOfKey(wish.gate)
-    if (this.#gates?.stateOf({ port, path }) !== 'failing') return
     this.#warned.add(service)
     const [namespace = '', name = ''] = service.split('/')
     const message =

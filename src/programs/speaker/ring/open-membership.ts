@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Opens the ring of a running speaker on this machine's network, and the health gates that it tells about. */
+import type { Finding } from '../../../advice/finding.ts'
 import { Watches } from '../../../bfd/watches.ts'
 import { openGossip } from '../../../gossip/session.ts'
 import type { Responder } from '../../../l2/responder.ts'
@@ -73,6 +74,8 @@ export type OpenMembership = Membership &
     failback: Failback | null
     /** The listener gets the Events about Services, which are otherwise logged. */
     onEvent(listener: (event: EventWrite) => void): void
+    /** The listener gets what is wrong with the health checks of Services. */
+    onFindings(listener: (findings: readonly Finding[]) => void): void
   }>
 
 const BEAT_MS = 500
@@ -121,6 +124,7 @@ export async function openMembership(options: MembershipOptions): Promise<OpenMe
   })
   let tellEvent = ({ object, reason, message }: EventWrite) =>
     log.warn(message, { event: reason, service: `${object.namespace}/${object.name}` })
+  let tellFindings: ((findings: readonly Finding[]) => void) | undefined
   const gates = new HealthGates({
     clock,
     log,
@@ -128,6 +132,7 @@ export async function openMembership(options: MembershipOptions): Promise<OpenMe
     address: () => ownAddress(nodes.get(node), config.bind.address),
     onStates: (states) => ring.say({ gates: states }),
     event: (event) => tellEvent(event),
+    found: (findings) => tellFindings?.(findings),
     ...(openProbe && { openProbe }),
   })
   let advertised: Advertised = { named: new Set(), pools: [] }
@@ -155,6 +160,7 @@ export async function openMembership(options: MembershipOptions): Promise<OpenMe
     claims: lookout,
     onChange: (listener) => ring.onChange(listener),
     onEvent: (listener) => void (tellEvent = listener),
+    onFindings: (listener) => void (tellFindings = listener),
     planned(planned) {
       gates.planned(planned)
       failback?.planned(planned)
