@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `make demo`: the real programs on a small network, and a client that sees them work. Exit code 0 only if it did. */
+import { readFileSync } from 'node:fs'
 import { basename } from 'node:path'
 import { parseArgs } from 'node:util'
 import { play, teller } from './play.ts'
 import { runDemo } from './run-demo.ts'
 import { reportOutcome } from './sandbox.ts'
 import { BREAKABLE, type Breakable, buildStage, METALLB, runDirectory, type Stage } from './stage.ts'
-import { STORY } from './story.ts'
+import { STORY, STORY_WITHOUT_ROOT } from './story.ts'
 import { table } from './table.ts'
 import { UPLINK_KINDS, type UplinkKind } from './uplink-plans.ts'
 
@@ -29,16 +30,23 @@ async function perform(directory: string, { keep, broken, routers }: Options): P
   const tell = teller()
   tell('a switch, three nodes, three routers and a client, in namespaces of their own')
   tell('on the nodes nftables rules made by the lab from the EndpointSlices stand in for kube-proxy')
-  const stage = await buildStage(directory, { broken, routers, finds: true })
+  const finds = isRealRoot()
+  const stage = await buildStage(directory, { broken, routers, finds })
   tell('controller and three speakers are ready, each a process; a speaker has CAP_NET_RAW and no other capability')
-  tell('beside each speaker runs the program that keeps open connections, with CAP_NET_ADMIN')
+  if (!finds) tell('left out: two downloads that outlive a move; their rules of nftables need root (sudo make demo)')
+  else tell('beside each speaker runs the program that keeps open connections, with CAP_NET_ADMIN')
   if (broken) tell(`switched off: ${broken}`)
-  const rows = await play(STORY, stage, tell)
+  const rows = await play(finds ? STORY : STORY_WITHOUT_ROOT, stage, tell)
   const ok = rows.every(({ outcome }) => outcome === 'ok')
   process.stdout.write(`\n${table(rows)}\n`)
   if (keep) await stay(stage, ok)
   if (!ok) process.stdout.write('\nWith --keep the network and the logs stay, to look around.\n')
   return ok ? 0 : 1
+}
+
+/** In a user namespace, newer kernels refuse rules that change a packet, such as its time to live. */
+function isRealRoot(): boolean {
+  return /^\s*0\s+0\s+4294967295\s*$/.test(readFileSync('/proc/self/uid_map', 'utf8'))
 }
 
 /** Leaves everything running; ends with the sandbox. */

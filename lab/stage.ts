@@ -3,6 +3,8 @@
 import assert from 'node:assert/strict'
 import { mkdirSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { listAt } from '../src/lib/unchecked.ts'
+import { askLocal } from '../src/programs/listeners/ask-local.ts'
 import { startForwarding } from './forwarding.ts'
 import type { Host, HostPlan } from './host.ts'
 import { apply, type Backend, readServices } from './manifests.ts'
@@ -11,6 +13,7 @@ import { buildNetwork } from './network.ts'
 import { Program } from './program.ts'
 import { UPLINK_PLANS, type UplinkKind, uplinkHost } from './uplink-plans.ts'
 import { prepareUplinks, type Uplink } from './uplinks.ts'
+import { until } from './wait.ts'
 
 export const BREAKABLE = ['controller', 'responder', 'forwarding', 'sessions'] as const
 export type Breakable = (typeof BREAKABLE)[number]
@@ -73,11 +76,22 @@ export async function buildStage(
   )
   const daemons = [controller, ...speakers].map((program) => program.said('"msg":"ready"', READY_MS))
   await Promise.all([neighbors.start(), ...daemons, ...backends.map((program) => program.said('ready', READY_MS))])
+  await Promise.all(nodes.map(({ name }) => countsOnAll(name, manifests)))
   if (broken === 'controller') controller.signal('SIGSTOP')
   if (broken === 'responder') for (const speaker of speakers) speaker.signal('SIGSTOP')
   if (broken === 'sessions') await Promise.all(nodes.map((node) => node.run(['nft', '-f', '-'], NO_SESSIONS)))
   if (broken !== 'forwarding') startForwarding(nodes, manifests)
   return { directory, manifests, client, nodes, neighbors, controller, speakers, uplinks, finds }
+}
+
+/** Speakers that start together are ready a moment before they have heard that from each other. Then two would announce. */
+async function countsOnAll(node: string, manifests: string): Promise<void> {
+  const speaker = { program: 'speaker', runDirectory: runDirectory(manifests, node) }
+  const countsAll = async () => {
+    const announcing = listAt(JSON.parse(await askLocal(speaker, 'members')), 'announcing')
+    return announcing.length === NODES.length ? true : undefined
+  }
+  await until(countsAll, () => `The speaker of ${node} does not count on all other speakers.`, READY_MS)
 }
 
 /** Starts the speakers anew that have ended; resolves to the names of their nodes when they are ready. */

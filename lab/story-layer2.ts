@@ -72,7 +72,7 @@ async function killOwner(stage: Stage, tell: Tell): Promise<string> {
   const before = await answererOf(stage, ADDRESS)
   const owner = nodeOf(stage, before)
   const speaker = stage.speakers[stage.nodes.findIndex(({ name }) => name === owner)]
-  tell(`client: has ${await download(stage, ADDRESS, 'first')} of a download, which began at ${owner}`)
+  if (stage.finds) tell(`client: has ${await download(stage, ADDRESS, 'first')} of a download, which began at ${owner}`)
   const killedMs = performance.now()
   speaker?.signal('SIGKILL')
   tell(`killed: the speaker of ${owner}, which has no time to say so`)

@@ -35,7 +35,7 @@ export type ConnectionRulesOptions = Readonly<{
 }>
 
 const CURES: Readonly<Record<string, string>> = {
-  EPERM: 'give the container "connections" the capability NET_ADMIN',
+  EPERM: 'give the container "connections" the capability NET_ADMIN, outside of a user namespace',
   ENOENT: 'load the kernel modules of nftables for ct, dup, hash, limit and reject',
   ENOTSUP: 'use Linux 5.10 or newer, with nftables',
   EPROTONOSUPPORT: 'load the kernel module nf_tables',

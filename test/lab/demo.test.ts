@@ -7,7 +7,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { run } from '../../lab/command.ts'
-import { STORY } from '../../lab/story.ts'
+import { STORY, STORY_WITHOUT_ROOT } from '../../lab/story.ts'
 import { DemoRun, eventually, outcomesOf, type Surroundings } from './demo-run.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
@@ -45,7 +45,11 @@ test('the demo passes, stays for lab/enter with --keep, and ends with Ctrl-C, wh
 test('the demo passes with BIRD for a router, without the rights of root, in a user namespace', async () => {
   const demo = start([], { wrapper: WITHOUT_RIGHTS })
   assert.equal(await demo.ended(), 0, demo.output)
-  assert.deepEqual(outcomes(demo.output), ALL_OK)
+  assert.deepEqual(
+    outcomesOf(STORY_WITHOUT_ROOT, demo.output),
+    STORY_WITHOUT_ROOT.map(({ name }) => [name, 'ok']),
+  )
+  assert.match(demo.output, /left out: two downloads/)
   assert.match(demo.output, /router-1: BIRD /)
   demo.assertGone()
 })

@@ -10,10 +10,8 @@ import { test } from 'node:test'
 import { run } from '../../lab/command.ts'
 import { apply, remove } from '../../lab/manifests.ts'
 import { sandboxDirectory, settleIn } from '../../lab/sandbox.ts'
-import { BASICS, buildStage, runDirectory } from '../../lab/stage.ts'
+import { BASICS, buildStage } from '../../lab/stage.ts'
 import { until } from '../../lab/wait.ts'
-import { listAt } from '../../src/lib/unchecked.ts'
-import { askLocal } from '../../src/programs/listeners/ask-local.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const GUIDE = readFileSync(join(ROOT, 'docs/dev/samples.md'), 'utf8')
@@ -31,13 +29,6 @@ assert(directory, 'this file is run by logs.test.ts, in a sandbox')
 await settleIn()
 process.channel?.unref() // the launcher may wait for us, not we for it
 const stage = await buildStage(directory)
-// Speakers that start together are ready a moment before they have heard that from each other. Then two would announce.
-for (const { name } of stage.nodes) {
-  const speaker = { program: 'speaker', runDirectory: runDirectory(stage.manifests, name) }
-  const counted = async () => listAt(JSON.parse(await askLocal(speaker, 'members')), 'announcing').length
-  const countsAll = async () => ((await counted()) === stage.nodes.length ? true : undefined)
-  await until(countsAll, () => `${name} is to count on all speakers`, 20_000)
-}
 const tools = join(directory, 'tools')
 mkdirSync(tools)
 writeFileSync(join(tools, 'kubectl'), standIn())
