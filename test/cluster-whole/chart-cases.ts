@@ -111,7 +111,7 @@ test('kubectl metallb asks the Pod that leads', async () => {
   assert.match(status, /^NODES +3 of 3 can announce$/m)
   const why = await plugin('explain', 'service', 'default/shop')
   process.stdout.write(why)
-  assert.match(why, /^service default\/shop: it has \S+ from pool first-pool, announced by node-\d/)
+  assert.match(why, /^service default\/shop: it has \S+ from pool first-pool, announced by\snode-\d/)
 })
 
 test('a second look finds nothing to change, also after a new certificate', async () => {
