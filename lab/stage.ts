@@ -2,9 +2,10 @@
 /** The scenery: a switch, three nodes with their Pods, three routers, a client, the controller and a speaker per node. */
 import assert from 'node:assert/strict'
 import { mkdirSync } from 'node:fs'
+import { get, type IncomingMessage } from 'node:http'
 import { dirname, join } from 'node:path'
+import { json } from 'node:stream/consumers'
 import { listAt } from '../src/lib/unchecked.ts'
-import { askLocal } from '../src/programs/listeners/ask-local.ts'
 import { startForwarding } from './forwarding.ts'
 import type { Host, HostPlan } from './host.ts'
 import { apply, type Backend, readServices } from './manifests.ts'
@@ -86,9 +87,12 @@ export async function buildStage(
 
 /** Speakers that start together are ready a moment before they have heard that from each other. Then two would announce. */
 async function countsOnAll(node: string, manifests: string): Promise<void> {
-  const speaker = { program: 'speaker', runDirectory: runDirectory(manifests, node) }
+  const socketPath = join(runDirectory(manifests, node), 'speaker.sock')
   const countsAll = async () => {
-    const announcing = listAt(JSON.parse(await askLocal(speaker, 'members')), 'announcing')
+    const answer = await new Promise<IncomingMessage>((resolve, reject) => {
+      get({ socketPath, path: '/api/v1/members', agent: false }, resolve).on('error', reject)
+    })
+    const announcing = listAt(await json(answer), 'announcing')
     return announcing.length === NODES.length ? true : undefined
   }
   await until(countsAll, () => `The speaker of ${node} does not count on all other speakers.`, READY_MS)
