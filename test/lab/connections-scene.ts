@@ -139,7 +139,9 @@ export async function buildScene(uplinks: readonly string[] = ['cable']): Promis
     'link add out type veth peer name outside netns router',
     ...addressed('out', '198.51.100.7/24', 'fd01::7'),
   ]
-  await run(['ip', '-batch', '-'], [...client, ...routed('198.51.100.1', 'fd01::1')].join('\n'))
+  // A delayed ACK would leave 40 ms after `broken` has returned, when a test may have taken the rules away.
+  const routes = routed('198.51.100.1', 'fd01::1').map((route) => `${route} quickack 1`)
+  await run(['ip', '-batch', '-'], [...client, ...routes].join('\n'))
   const uplinkOf = (node: number) => uplinks[(node - 1) % uplinks.length] ?? ''
   await configure('router', [
     'link add switch type bridge mcast_snooping 0',
