@@ -2,7 +2,7 @@
 /** Health gates and interfaces told in the ring, in simulated time: who is passed over, and when that ends. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { nameOf, SpeakerCluster } from '../sim/speaker-node-cluster.ts'
+import { nameOf, SpeakerCluster, serviceObjects } from '../sim/speaker-node-cluster.ts'
 
 const PORT = 8080
 /** Three probes at one every 2 s, the first of which may be 2 s away; and a word to everybody. */
@@ -63,6 +63,31 @@ test('the last node that passes crashes: all others answer again within half a s
   await cluster.advance(1_000)
   assert.ok(cluster.isOwnedOnce())
   assert.ok(record.end().nobodyMs <= 420, `${record.nobodyMs} ms`)
+})
+
+test('Services that share an address: one node answers, and their health check counts only while they ask for the same', async () => {
+  const sharing = (port?: number) => ({ 'metallb.io/allow-shared-ip': 'key', ...(port && asksFor(port)) })
+  const cluster = await SpeakerCluster.of({ nodes: 3, services: 1, annotationsOf: () => sharing(PORT) })
+  const [ip = ''] = cluster.ips
+  const first = cluster.ownerOf(ip)
+  for (const node of cluster.nodes) if (node !== first) node.healthy.add(PORT)
+  await cluster.advance(RISE_MS + FALL_MS)
+  const second = cluster.ownerOf(ip)
+  assert.notEqual(second, first)
+  for (const [port, owner] of [
+    [PORT, second],
+    [PORT + 1, first],
+    [PORT, second],
+    [undefined, first],
+  ] as const) {
+    for (const each of serviceObjects(ip, sharing(port)))
+      cluster.api.put({ ...each, metadata: { ...each.metadata, namespace: 'other' } })
+    await cluster.advance(100)
+    assert.deepEqual(cluster.answering(ip), [owner.name], `the other Service asks for ${port}`)
+  }
+  cluster.api.delete('Service', 'other', `web-${ip.replaceAll('.', '-')}`)
+  await cluster.advance(100)
+  assert.deepEqual(cluster.answering(ip), [second.name])
 })
 
 /** As many as fit are told; what is left out counts as failed at that node, for itself as well. */
