@@ -64,7 +64,7 @@ export function qualify(
   endpoints: readonly Endpoint[],
   { world, ads, holding }: Pick<Qualification, 'world' | 'ads'> & Readonly<{ holding: HeldAddresses }>,
 ): Qualification {
-  const gate = gateOf(service)
+  const gate = world.mixedGates?.has(holding.ip) ? null : gateOf(service)
   // As in the election, only the first address counts: Services that share it must get the same node.
   const first = holding.ips.get(holding.ip)
   const from = { world, ads, isInNetwork: (first && !world.hasOlderSpeaker && world.networks?.around(first)) || null }

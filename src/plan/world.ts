@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import type { Model } from '../model/model.ts'
-import type { GateKey } from './gate.ts'
+import type { GateKey, MixedGates } from './gate.ts'
 import type { NodeNetworks } from './networks.ts'
 import type { EvenSpread } from './spread.ts'
 
@@ -31,6 +31,8 @@ export type World = Readonly<{
    * node, and keeps none from announcing. Without this field all gates are absent.
    */
   failing?: Pick<ReadonlyMap<GateKey, ReadonlySet<string>>, 'get'>
+  /** The addresses for which no health gate counts on Layer 2; absent: none. */
+  mixedGates?: Pick<MixedGates, 'has'>
   /** Nodes that announce only what no other node can, because somebody drains them; absent: none. */
   drained?: ReadonlySet<string>
   /**

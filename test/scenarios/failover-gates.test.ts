@@ -18,6 +18,10 @@ function asksForItsOwn(service: number): Record<string, string> {
   return asksFor(20_000 + service)
 }
 
+function sharing(port?: number): Record<string, string> {
+  return { 'metallb.io/allow-shared-ip': 'key', ...(port && asksFor(port)) }
+}
+
 function gated(seed: number): Promise<SpeakerCluster> {
   return SpeakerCluster.of({ nodes: 3, seed, annotationsOf: () => asksFor(PORT) })
 }
@@ -66,7 +70,6 @@ test('the last node that passes crashes: all others answer again within half a s
 })
 
 test('Services that share an address: one node answers, and their health check counts only while they ask for the same', async () => {
-  const sharing = (port?: number) => ({ 'metallb.io/allow-shared-ip': 'key', ...(port && asksFor(port)) })
   const cluster = await SpeakerCluster.of({ nodes: 3, services: 1, annotationsOf: () => sharing(PORT) })
   const [ip = ''] = cluster.ips
   const first = cluster.ownerOf(ip)

@@ -22,6 +22,7 @@ export const CHECK_CODES = [
   'deprecatedVersion',
   'oldConfiguration',
   'addressAskedTwice',
+  'healthChecksDiffer',
   'inUse',
   'otherClass',
   ...CLASH_CODES,

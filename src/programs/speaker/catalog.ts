@@ -7,6 +7,7 @@ import type { Problem } from '../../lib/problem.ts'
 import { type Endpoint, parseEndpointSlice } from '../../model/endpoint.ts'
 import { PoolIndex } from '../../model/pool-index.ts'
 import { type AnnouncedService, handles, listedPart, parseService } from '../../model/service.ts'
+import { MixedGates } from '../../plan/gate.ts'
 
 /** `uid` is that of the Service, '' if a file has it. */
 export type Known = Readonly<{ service: AnnouncedService; uid: string; endpoints: readonly Endpoint[] }>
@@ -23,6 +24,7 @@ const NO_SLICES: readonly Slice[] = []
  * which Services an event affects.
  */
 export class Catalog {
+  readonly mixedGates = new MixedGates()
   #pools = new PoolIndex([])
   /** Only the addresses in pools that list classes: those of our Services, and those of the others. */
   readonly #ours = new AddressLists()
@@ -84,7 +86,7 @@ export class Catalog {
     else if (parsed && (handles(this.#classes, parsed.service) || parsed.service.ingress.length > 0)) {
       this.#services.set(key, { service: parsed.service, uid: object.metadata.uid ?? '' })
     } else this.#services.delete(key)
-    return [key, ...this.#index(key)]
+    return [key, ...this.#index(key), ...this.mixedGates.set(key, this.#services.get(key)?.service)]
   }
 
   /** Returns the Services of other classes with an address that this Service has taken or left. */

@@ -344,7 +344,8 @@ export class Speaker {
   #worldOf(model: Model): World | null {
     const { node, membership, mute, routing, permits = new Set<string>() } = this.#options
     const ignoreExcludeLabel = ignoresExcludeLabel(this.#options.ignoreExcludeLabel, model.nodes)
-    const own = { model, ignoreExcludeLabel, permits, draining: routing?.isDraining ?? false }
+    const { mixedGates } = this.#catalog
+    const own = { model, ignoreExcludeLabel, permits, mixedGates, draining: routing?.isDraining ?? false }
     if (!membership) {
       // Without a member list, nobody can tell when others have begun to answer, so only routes are drained.
       const speakers = new Set(model.nodes.keys())

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import { type Case, OPTIONS, testCases } from '../../../../test/check/warnings.ts'
-import { core, pool } from '../../../../test/model/objects.ts'
+import { core, l2, pool } from '../../../../test/model/objects.ts'
 import { CLASH_CODES } from '../../../ipam/clashes.ts'
 import { collectProblems } from './collect.ts'
 
@@ -67,6 +67,23 @@ const CASES: readonly Case[] = [
   ],
 ]
 testCases(collectProblems, CODES, { cases: CASES })
+
+/** Shares IP at its own `port`. `checked`: the port of its health check. */
+function sharer(port: number, checked?: string) {
+  const one = service(`s${port}`, { asks: IP, spec: { ports: [{ port }] } })
+  const check = checked === undefined ? {} : { 'metallb.io/healthCheckNodePort': checked }
+  const annotations = { ...one.metadata.annotations, 'metallb.io/allow-shared-ip': 'key', ...check }
+  return { ...one, metadata: { ...one.metadata, annotations } }
+}
+const differs = (port: number) => `Service/s${port} metadata.annotations healthChecksDiffer`
+testCases(collectProblems, ['healthChecksDiffer'], {
+  cases: [
+    ['a shared address with one health check', [lan(), l2('a'), sharer(1, '80'), sharer(2, '80')], []],
+    ['with two', [lan(), l2('a'), sharer(1, '80'), sharer(2, '81')], [differs(1), differs(2)]],
+    ['with one for only one Service', [lan(), l2('a'), sharer(1, '80'), sharer(2)], [differs(1)]],
+    ['with two, and without Layer 2', [lan(), sharer(1, '80'), sharer(2, '81')], []],
+  ],
+})
 
 testCases(collectProblems, CODES, {
   cases: [['--lb-class names the class, and none', [lan(), asking, service('web', { asks: '192.0.2.6' })], []]],

@@ -2,6 +2,7 @@
 /** Services that count on us although their class is not ours, and Services that use the same address. */
 
 import { type Subject, warning } from '../../../advice/warnings/subject.ts'
+import { addressesOf } from '../../../ipam/address-lists.ts'
 import { CLASH_CODES, Clashes } from '../../../ipam/clashes.ts'
 import { converge, withHolding } from '../../../ipam/converge.ts'
 import { Ledger } from '../../../ipam/ledger.ts'
@@ -12,9 +13,10 @@ import { keyOf, keyOfObject } from '../../../lib/object.ts'
 import type { Problem } from '../../../lib/problem.ts'
 import { fieldText } from '../../../lib/problem.ts'
 import type { Service } from '../../../model/service.ts'
+import { gateOf, MixedGates } from '../../../plan/gate.ts'
 import { ledgerOf } from './requests.ts'
 
-/** The warnings that the controller would write as events, and `otherClass`. */
+/** The warnings that the controller would write as events, `otherClass` and `healthChecksDiffer`. */
 export function* clashWarnings(subject: Subject): Generator<Problem> {
   const objects = new Map(subject.objects.map((object) => [keyOfObject(object), object]))
   const ledger = ledgerOf(subject) ?? new Ledger([])
@@ -23,7 +25,11 @@ export function* clashWarnings(subject: Subject): Generator<Problem> {
     ...(subject.others ?? []).map((service) => ({ service, isForeign: service.type === 'LoadBalancer' })),
   ]
   const clashes = new Clashes(ledger)
-  for (const { service } of parties) clashes.note(service)
+  const mixedGates = new MixedGates()
+  for (const { service } of parties) {
+    clashes.note(service)
+    if (subject.draft.model.l2ByPool.size > 0) mixedGates.set(service.key, service)
+  }
   for (const party of parties) {
     const object = objects.get(keyOf('Service', party.service.namespace, party.service.name))
     if (!object) continue
@@ -32,6 +38,11 @@ export function* clashWarnings(subject: Subject): Generator<Problem> {
       const { annotation, message } = unserved
       const field = annotation === null ? 'status.loadBalancer' : fieldText(['metadata', 'annotations', annotation])
       yield warning(object, { field, code: 'otherClass', message })
+    }
+    const [ip = ''] = addressesOf(party.service)
+    if (gateOf(party.service) && mixedGates.has(ip)) {
+      const message = `the health check is ignored on Layer 2; give all Services that share ${ip} the same annotation healthCheckNodePort`
+      yield warning(object, { field: 'metadata.annotations', code: 'healthChecksDiffer', message })
     }
     for (const { reason, message } of clashes.warningsOf(party)) {
       const [ignored, twice] = CLASH_CODES
