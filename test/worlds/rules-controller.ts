@@ -156,14 +156,14 @@ export const CONTROLLER_RULES = [
     [
       '11-other-addresses-asked',
       'a Service that asks for other addresses gives up those that it has',
-      'const stays = kept && wanted.ok && (wanted.ips.length === 0 || isSameSet(wanted.ips, kept.ips)) // row 11',
+      'const stays = kept && wanted.ok && isEnough(request, wanted.ips, kept.ips) // row 11',
       'const stays = kept !== null',
     ],
     [
       '11-as-a-set',
       'the order of requested addresses does not matter to those held',
-      'a.every((ip) => b.some((other) => sameIp(ip, other)))',
-      'a.every((ip, at) => ip.bits === b[at]?.bits)',
+      'wanted.every((ip) => held.some((other) => sameIp(ip, other)))',
+      'wanted.every((ip, at) => ip.bits === held[at]?.bits)',
     ],
   ]),
   ...rulesIn(`${AREA}-row`, 'src/ipam/converge.ts', [
