@@ -83,10 +83,12 @@ function shapeOf(value: unknown, path = ''): string[] {
 const askFrr = async (frr: Frr, text: string) =>
   shapeOf(JSON.parse(await (text.startsWith('show bfd') ? frr.ask('bfdd', text) : frr.command(text))))
 
-async function askUs(text: string): Promise<readonly string[]> {
+function vtysh(text: string): Promise<string> {
   const place = ['--run-dir', join(sandboxDirectory() ?? '', 'run-node')]
-  return shapeOf(JSON.parse(await scene.host('node').run([METALLB, 'vtysh', ...place, '-c', text])))
+  return scene.host('node').run([METALLB, 'vtysh', ...place, '-c', text])
 }
+
+const askUs = async (text: string) => shapeOf(JSON.parse(await vtysh(text)))
 
 /**
  * The question, and what MetalLB's own tests, and scripts that people show, read of the answer. `PEER` is the other end.
@@ -145,3 +147,8 @@ for (const [text, read, details] of QUESTIONS) {
     )
   })
 }
+
+test('`debug bgp neighbor` reaches the sessions of a running speaker', async () => {
+  assert.match(await vtysh(`debug bgp neighbor ${them}`), /^messages of BGP peer router are in the log from now on/)
+  assert.match(await vtysh(`no debug bgp neighbor ${them}`), /^messages of BGP peer router are no longer in the log/)
+})
