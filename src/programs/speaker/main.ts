@@ -66,7 +66,10 @@ function show(parts: Reported, { api }: SpeakerEnvironment, { readiness, metrics
   const { view } = speaker
   const { readings: peers } = routing
   const asking = () => ({ view, ring: membership?.view() ?? null, stations: parts.stations, clock })
-  const orders: Orders = { ...routing.orders, whoHas: (ip) => whoHas(ip, asking()) }
+  const orders: Orders = {
+    debugBgp: (neighbour, on) => routing.orders.debugBgp(neighbour, on),
+    whoHas: (ip) => whoHas(ip, asking()),
+  }
   registerSpeakerMetrics(metrics, view)
   if (membership) registerRingMetrics(metrics, view.node, membership.ring)
   registerLookMetrics(metrics, parts.look)
