@@ -28,7 +28,8 @@ const directory = sandboxDirectory()
 assert(directory, 'this file is run by logs.test.ts, in a sandbox')
 await settleIn()
 process.channel?.unref() // the launcher may wait for us, not we for it
-const stage = await buildStage(directory)
+// A speaker that a busy machine stops for 0.4 s counts as dead. That fail-over would add lines to the logs.
+const stage = await buildStage(directory, { flags: ['--l2-watch-interval=5s'] })
 const tools = join(directory, 'tools')
 mkdirSync(tools)
 writeFileSync(join(tools, 'kubectl'), standIn())
@@ -100,5 +101,5 @@ test('the same with kubectl alone', async () => {
     'serviceWithdrawn',
     'serviceWithdrawn',
   ]
-  assert.deepEqual(events.toSorted(), told)
+  assert.deepEqual(events.toSorted(), told, lines.join('\n'))
 })
