@@ -123,7 +123,7 @@ test('a pool is full, so a Service waits; another Service is not announced', asy
 })
 
 test('one router has no BGP, the other one no BFD, and then it ends its sessions', async () => {
-  await leadsTo('MetalLBBGPSessionDown', /node-1 to tor-1 \(10\.0\.0\.1\): Active .* nobody listens there/, {
+  await leadsTo('MetalLBBGPSessionDown', /node-1, node-2; BGPPeer tor-1 .* 10\.0\.0\.1 .* nobody listens there/, {
     isPlain: true,
   })
   await leadsTo('MetalLBBFDSessionDown', /node-1 10\.0\.0\.2 Established down/)
@@ -139,7 +139,7 @@ test('another machine takes the address of a Service', async () => {
   client.spawn(['arping', '-U', '-c', '10', '-I', 'eth0', '-S', TAKEN, TAKEN], 'pipe')
   await leadsTo(
     'MetalLBAddressConflict',
-    /default\/first station 02:00:\S+ on interface eth0 .* claims .* 10\.0\.0\.100/,
+    /default\/first 10\.0\.0\.100 disputed .*station 02:00:\S+ .*on interface eth0 .* \(addressConflict\)/,
   )
 })
 
@@ -148,7 +148,9 @@ test('a firewall hides a node, and then the node dies', async () => {
   await scene.speaker('node-2').kill()
   const node = { apiVersion: 'v1', kind: 'Node', metadata: { name: 'node-2' } }
   await world.client.patchStatus(node, { conditions: [{ type: 'Ready', status: 'Unknown' }] })
-  await leadsTo('MetalLBSpeakerDown', /node-2 is lost/, { names: { POD: 'speaker-node-2' } })
+  await leadsTo('MetalLBSpeakerDown', /node-2 Kubernetes does not hear from the node/, {
+    names: { POD: 'speaker-node-2' },
+  })
 })
 
 test('nobody has renewed the certificate, so the API server accepts mistakes', async () => {

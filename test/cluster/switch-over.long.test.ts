@@ -16,6 +16,7 @@ import { fieldAt } from '../../lab/cluster/field.ts'
 import { createNode, endpointSlice, metallb, namespace, pool, service } from '../../lab/cluster/objects.ts'
 import type { ClusterProgram } from '../../lab/cluster/program.ts'
 import { scratchDirectory } from '../../lab/cluster/scratch.ts'
+import { SILENCE_MS } from '../../src/programs/controller/announced.ts'
 import { addressOf, conditionOf, POOL_ANNOTATION, SERVICES, startLeader, writesSince } from './controller-stage.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
@@ -189,9 +190,8 @@ test('Services are taken over as they stand, also when a silence would be said; 
   const found = await versions()
   const since = server.auditEvents().length
   const controller = await start()
-  // After ten seconds it looks for who speaks for the Services of which nobody says a word.
-  await controller.said(({ nodes }) => Array.isArray(nodes) && nodes.join(' ') === 'node-1 node-2')
-  await sleep(1000)
+  // After this time the controller looks for a reason why no speaker reports the routed Services. It must find none.
+  await sleep(SILENCE_MS + 3000)
   // Pools get what `kubectl get` shows of them, which MetalLB does not write.
   const pools = Object.keys(COUNTED).map((name) => `patch ipaddresspools ${name}`)
   const expected = ['patch configmaps metallb-last-valid', ...pools]
