@@ -16,6 +16,7 @@ const ROOT = join(import.meta.dirname, '..')
 const LOGS = join(ROOT, 'build/test')
 /** Time limit of a command in the turn of its stage. Node's own limit ends a test, but not a file that something keeps alive. */
 const LIMIT_MS = 1_500_000
+const LAST_WORDS_MS = 3000
 const BINARIES = join(ROOT, 'node_modules/.bin')
 /** V8's compile cache. Tests start thousands of processes, and each would compile for half of its start. */
 const COMPILED = join(ROOT, 'build/test/compiled')
@@ -64,7 +65,8 @@ async function runOne({ name, counting, start }: Stage, command: readonly string
   const stop = () => {
     if (!running.has(endGroup)) return
     output += `\nstopped: not done after ${LIMIT_MS / 60_000} minutes\n`
-    endGroup()
+    child.kill('SIGTERM') // Node's test runner then prints why tests have failed so far
+    setTimeout(() => running.has(endGroup) && endGroup(), LAST_WORDS_MS).unref()
   }
   if (child.pid !== undefined) supervise(`the turn of ${name}`, awaitTurn(name, child.pid, stop))
   child.on('error', ({ message }) => {
