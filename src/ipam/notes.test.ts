@@ -56,6 +56,13 @@ test('kept: the refusal names the move, and ends with the time', () => {
   assert.equal(addressOf(cluster, 'bank/web'), '192.0.2.1')
 })
 
+test('kept: a full pool gives the address to a Service that prefers two families, also while another one waits', () => {
+  const cluster = afterDeletion([keeping('192.0.2.1/32 2001:db8::1/128')])
+  cluster.apply(service('bank/a', dual), service('bank/b'))
+  assert.equal(addressOf(cluster, 'bank/a'), '192.0.2.1,2001:db8::1')
+  assert.match(said(cluster, 'keptAddressGivenUp').join(), /no other address was free/)
+})
+
 test('kept: nothing without keepFor, or when it is removed', () => {
   const plain = [pool('p', '192.0.2.1-192.0.2.3')]
   const changed = afterDeletion()

@@ -2,17 +2,19 @@
 /**
  * Random histories of kept, reserved and moved addresses. Leaders die with some of their writes undone, and at times none leads.
  * A greedy neighbour takes what it can get, asks for the addresses of others, and binds their reservations.
+ * Services have IPv4, IPv6 or both, and some share addresses, so some moves have to be refused.
  */
 import assert from 'node:assert/strict'
 import { Allocator, type Applicant } from '../../src/ipam/allocator.ts'
 import { type AddressNote, BINDS, type Reservation } from '../../src/model/reservation.ts'
 import type { Service } from '../../src/model/service.ts'
-import { asks, pool, reservation, service } from './objects.ts'
+import { asks, dual, ipv6, pool, ports, requireDual, reservation, service } from './objects.ts'
 
 const KEEP_MS = 1000
 const OURS = ['shop/a', 'shop/b', 'shop/c', 'shop/d']
 const GREEDY = ['greedy/a', 'greedy/b', 'greedy/c', 'greedy/d']
 const STEPS = 30
+const FAMILIES = [{}, {}, ipv6, dual, dual, requireDual] as const
 
 type Leader = Readonly<{
   allocator: Allocator<Applicant>
@@ -22,13 +24,27 @@ type Leader = Readonly<{
 }>
 
 /** How often the histories have met what they are about. */
-export type Tally = Record<'returned' | 'moved' | 'diedInMove' | 'refused', number>
+export type Tally = Record<
+  'returned' | 'returnedShared' | 'returnedBoth' | 'moved' | 'movedBoth' | 'moveRefused' | 'diedInMove' | 'refused',
+  number
+>
 
 /** Plays the histories with the seeds 1 to `runs`. Throws if an address goes elsewhere. */
 export function playStaying(runs: number): Tally {
-  const tally = { returned: 0, moved: 0, diedInMove: 0, refused: 0 }
+  const returns = { returned: 0, returnedShared: 0, returnedBoth: 0 }
+  const tally = { ...returns, moved: 0, movedBoth: 0, moveRefused: 0, diedInMove: 0, refused: 0 }
   for (let seed = 1; seed <= runs; seed++) new History(seed, tally).play()
   return tally
+}
+
+const sharingKeyOf = ({ annotations }: Service) => annotations['metallb.io/allow-shared-ip']
+const familyOf = (address: string) => (address.includes(':') ? 'ipv6' : 'ipv4')
+const overlap = (some: readonly string[], others: readonly string[]) => some.some((one) => others.includes(one))
+
+/** Each Service here has one port. */
+function mayShare(one: Service, other: Service): boolean {
+  const key = sharingKeyOf(one)
+  return key !== undefined && key === sharingKeyOf(other) && one.ports[0]?.port !== other.ports[0]?.port
 }
 
 class History {
@@ -37,7 +53,9 @@ class History {
   readonly #notes = new Map<string, AddressNote>()
   readonly #reservations = new Map<string, Reservation>()
   /** What users may count on, by Service: this model knows nothing of the code. */
-  readonly #kept = new Map<string, Readonly<{ address: string; untilMs: number }>>()
+  readonly #kept = new Map<string, Readonly<{ addresses: readonly string[]; untilMs: number }>>()
+  /** A Service that is created again has the same families, sharing key and port. */
+  readonly #manifests = new Map<string, Service>()
   readonly #story: string[] = []
   readonly #tally: Tally
   /** Every fourth pool is too small for all. A full pool gives up kept addresses, but never reserved ones. */
@@ -55,8 +73,13 @@ class History {
   }
 
   play(): void {
+    for (const key of [...OURS, ...GREEDY]) {
+      const sharing = this.#roll(OURS.includes(key) ? 2 : 4) === 0 ? asks({ 'allow-shared-ip': 'key' }) : {}
+      const port = ports(`TCP/${80 + this.#roll(4)}`)
+      this.#manifests.set(key, service(key, { ...this.#pick(FAMILIES), ...sharing, ...port }))
+    }
     this.#lead()
-    for (const key of OURS.slice(0, 3)) this.#apply(service(key))
+    for (const key of OURS.slice(0, 3)) this.#apply(key)
     for (let step = 0; step < STEPS; step++) {
       this.#decide()
       this.#write(this.#roll(3) === 0 ? 2 : 1)
@@ -65,19 +88,45 @@ class History {
     if (!this.#leader) this.#lead()
     this.#decide()
     this.#write(1)
-    const held = [...this.#services.keys()].flatMap((key) => this.#addressOf(key) ?? [])
-    this.#expect(new Set(held).size === held.length, 'an address is held twice')
-    for (const { service: to, addresses } of this.#reservations.values())
-      if (this.#services.has(to)) this.#expect(this.#addressOf(to) === addresses[0], `the move to ${to} has not ended`)
+    this.#judgeEnd()
+  }
+
+  #judgeEnd(): void {
+    const [services, reservations] = [[...this.#services.values()], [...this.#reservations.values()]]
+    const used = [...services.map(({ key }) => this.#addressesOf(key)), ...reservations.map((one) => one.addresses)]
+    const isFull = (family: string) => new Set(used.flat().filter((one) => familyOf(one) === family)).size >= this.#size
+    for (const { key, annotations, clusterFamilies } of services) {
+      const held = this.#addressesOf(key)
+      this.#expect(this.#rivalsOf(key, held).length === 0, `an address of ${key} is held twice`)
+      const isChoosy = BINDS in annotations || 'metallb.io/loadBalancerIPs' in annotations
+      this.#expect(held.length > 0 || isChoosy || clusterFamilies.some(isFull), `${key} waits beside a free address`)
+    }
+    for (const one of reservations) this.#expect(this.#hasEnded(one), `the move to ${one.service} has not ended`)
+  }
+
+  /** The other Services that have one of these addresses, and do not share it with the Service `key`. */
+  #rivalsOf(key: string, addresses: readonly string[]): readonly string[] {
+    const holders = [...this.#services.keys()].filter(
+      (one) => one !== key && overlap(this.#addressesOf(one), addresses),
+    )
+    return holders.filter((one) => !mayShare(this.#manifestOf(one), this.#manifestOf(key)))
+  }
+
+  #hasEnded({ service: to, takeFrom, addresses }: Reservation): boolean {
+    if (!this.#services.has(to)) return true
+    return overlap(this.#addressesOf(to), addresses) && !overlap(this.#addressesOf(takeFrom), addresses)
   }
 
   #step(): void {
     const [ours, greedy, what] = [this.#pick(OURS), this.#pick(GREEDY), this.#roll(16)]
-    const address = `192.0.2.${1 + this.#roll(6)}`
-    const binding = { annotations: { [BINDS]: 'door' } }
+    const [last, binding] = [1 + this.#roll(6), { [BINDS]: 'door' }]
+    const named = this.#manifestOf(greedy).clusterFamilies.map((one) =>
+      one === 'ipv4' ? `192.0.2.${last}` : `2001:db8::${last}`,
+    )
     if (what < 3) this.#delete(ours)
-    else if (what < 6 && !this.#services.has(ours)) this.#apply(service(ours, ours === 'shop/d' ? binding : {}))
-    else if (what < 9) this.#apply(service(greedy, this.#pick([{}, binding, asks({ loadBalancerIPs: address })])))
+    else if (what < 6 && !this.#services.has(ours)) this.#apply(ours, ours === 'shop/d' ? binding : {})
+    else if (what < 9)
+      this.#apply(greedy, this.#pick([{}, binding, asks({ loadBalancerIPs: named.join() }).annotations]))
     else if (what === 9) this.#delete(greedy)
     else if (what === 10 && !this.#reservations.has('door'))
       this.#reserve(reservation('door', '', { pool: 'p', namespaces: ['shop'] }))
@@ -89,30 +138,78 @@ class History {
 
   /** As `kubectl metallb move` does it, when the cluster is at rest. */
   #move(from: string, to: string): void {
-    const address = this.#addressOf(from) ?? this.#notes.get(from)?.addresses[0]
+    const held = this.#addressesOf(from)
+    const had = held.length > 0 ? held : (this.#notes.get(from)?.addresses ?? [])
     const all = [...this.#reservations.values()]
-    const isBusy = all.some(
-      (one) => one.service === to || (one.service !== '' && this.#addressOf(one.service) !== one.addresses[0]),
-    )
-    if (
-      !address ||
-      from === to ||
-      to === 'shop/d' ||
-      !this.#services.has(to) ||
-      isBusy ||
-      this.#leader?.writes.size !== 0
-    )
-      return
-    const known = all.find(({ addresses }) => addresses.includes(address)) ?? reservation(address, address)
-    this.#kept.delete(from)
-    this.#reserve({ ...known, service: to, takeFrom: from })
+    const isBusy = all.some((one) => one.service === to || (one.service !== '' && !this.#services.has(one.service)))
+    const isAtRest = this.#leader?.writes.size === 0 && !isBusy
+    const [first] = had
+    if (!first || from === to || to === 'shop/d' || !this.#services.has(to) || !isAtRest) return
+    if (overlap(this.#addressesOf(to), had)) return
+    const known = all.find((one) => one.addresses.includes(first))
+    const addresses = had.length === 1 && known ? known.addresses : had
+    const before = known ?? reservation(first, '', { namespaces: ['shop'], createdMs: this.#nowMs })
+    const move = { ...before, addresses, service: to, takeFrom: from }
+    if (this.#mustRefuse(move)) return this.#refuse(move, known)
+    for (const [key, kept] of this.#kept)
+      if (
+        overlap(kept.addresses, addresses) &&
+        (key === from || !mayShare(this.#manifestOf(key), this.#manifestOf(to)))
+      )
+        this.#kept.delete(key)
+    this.#reserve(move)
     this.#decide()
     this.#write(2)
     this.#tally.moved++
-    const isHalfDone = (this.#addressOf(from) === address) === (this.#addressOf(to) === address)
+    if (addresses.length > 1) this.#tally.movedBoth++
+    const isHalfDone = overlap(this.#addressesOf(from), addresses) === overlap(this.#addressesOf(to), addresses)
     if (!isHalfDone || this.#roll(2) === 0) return
     this.#tally.diedInMove++
     this.#die()
+  }
+
+  #mustRefuse({ name, addresses, service: to, takeFrom }: Reservation): boolean {
+    const target = this.#manifestOf(to)
+    const fitting = addresses.filter((one) => target.clusterFamilies.includes(familyOf(one)))
+    const isLeftBehind = this.#addressesOf(takeFrom).some((one) => addresses.includes(one) && !fitting.includes(one))
+    const isKeptForOther = ({ service: key, state, addresses: kept }: AddressNote) =>
+      GREEDY.includes(key) && state === 'Kept' && overlap(kept, fitting) && !mayShare(this.#manifestOf(key), target)
+    return (
+      isLeftBehind ||
+      fitting.length < (target.ipFamilyPolicy === 'RequireDualStack' ? 2 : 1) ||
+      this.#rivalsOf(to, fitting).some((key) => key !== takeFrom) ||
+      this.#notes.values().some(isKeptForOther) ||
+      this.#reservations.values().some((one) => one.name !== name && overlap(one.addresses, addresses))
+    )
+  }
+
+  /** Nothing moves, also under the next leader, until the plugin puts back the reservation as it was `before`. */
+  #refuse(move: Reservation, before: Reservation | undefined): void {
+    const held = new Map(this.#services.keys().map((key) => [key, this.#addressesOf(key)]))
+    this.#reserve(move)
+    this.#decide()
+    this.#write(1)
+    if (this.#roll(2) === 0) {
+      this.#die()
+      this.#lead()
+      this.#decide()
+      this.#write(1)
+    }
+    const { state } = this.#leader?.allocator.reservations.stateOf(move.name) ?? {}
+    this.#expect(state === 'Refused', `the move is ${state}`)
+    if (before) this.#reserve(before)
+    else {
+      this.#story.push(`delete reservation ${move.name}`)
+      this.#reservations.delete(move.name)
+      this.#leader?.allocator.reservations.set(move.name, null)
+    }
+    this.#decide()
+    this.#write(1)
+    for (const [key, had] of held) {
+      const lost = had.filter((one) => !this.#addressesOf(key).includes(one))
+      this.#expect(lost.length === 0, `${key} has lost ${lost.join()} by a refused move`)
+    }
+    this.#tally.moveRefused++
   }
 
   #reserve(one: Reservation): void {
@@ -121,9 +218,11 @@ class History {
     this.#leader?.allocator.reservations.set(one.name, one)
   }
 
-  #apply(given: Service): void {
-    const { key } = given
-    this.#story.push(`apply ${key} ${JSON.stringify(given.annotations)}`)
+  #apply(key: string, more: Service['annotations'] = {}): void {
+    const manifest = this.#manifestOf(key)
+    const given = { ...manifest, annotations: { ...manifest.annotations, ...more } }
+    const { ipFamilyPolicy, clusterFamilies, annotations } = given
+    this.#story.push(`apply ${key} ${JSON.stringify([ipFamilyPolicy, clusterFamilies, given.ports, annotations])}`)
     const stored = { ...given, version: String(++this.#version), ingress: this.#services.get(key)?.ingress ?? [] }
     this.#services.set(key, stored)
     const decided = this.#leader?.applicants.get(key)?.service.ingress ?? stored.ingress
@@ -133,35 +232,35 @@ class History {
 
   #delete(key: string): void {
     this.#story.push(`delete ${key}`)
-    const address = this.#addressOf(key)
-    const isSettled = !this.#leader?.writes.has(key) && (this.#leader || this.#notes.get(key)?.addresses[0] === address)
-    if (address && isSettled && OURS.includes(key) && !this.#isInReservation(key, address))
-      this.#kept.set(key, { address, untilMs: this.#nowMs + KEEP_MS })
+    const addresses = this.#addressesOf(key)
+    const isSettled = !this.#leader?.writes.has(key) && (this.#leader || this.#isNoted(key, addresses))
+    if (addresses.length > 0 && isSettled && OURS.includes(key) && !this.#isInReservation(key, addresses))
+      this.#kept.set(key, { addresses, untilMs: this.#nowMs + KEEP_MS })
     if (!this.#services.delete(key) || !this.#leader) return
     this.#leader.writes.delete(key)
     this.#leader.applicants.delete(key)
     this.#leader.allocator.gone(key)
   }
 
-  #isInReservation(key: string, address: string): boolean {
+  #isInReservation(key: string, addresses: readonly string[]): boolean {
     return (
       key === 'shop/d' ||
-      this.#reservations.values().some((one) => one.service === key || one.addresses.includes(address))
+      this.#reservations.values().some((one) => one.service === key || overlap(one.addresses, addresses))
     )
   }
 
   /** A note that was never written dies with its leader. */
   #die(): void {
     this.#story.push(`die before ${[...(this.#leader?.writes.keys() ?? [])].join()}`)
-    for (const key of this.#kept.keys())
-      if (this.#leader?.writes.has(`note ${key}`) && !this.#isNoted(key)) this.#kept.delete(key)
+    for (const [key, { addresses }] of this.#kept)
+      if (this.#leader?.writes.has(`note ${key}`) && !this.#isNoted(key, addresses)) this.#kept.delete(key)
     this.#leader = null
   }
 
   /** The stored note must be the latest of its address, and must not be that of an earlier deletion. */
-  #isNoted(key: string): boolean {
+  #isNoted(key: string, addresses: readonly string[]): boolean {
     const note = this.#notes.get(key)
-    return note?.state === 'InUse' && note.addresses[0] === this.#kept.get(key)?.address
+    return note?.state === 'InUse' && note.addresses.join() === addresses.toSorted().join()
   }
 
   #lead(): void {
@@ -172,10 +271,9 @@ class History {
     for (const [name, one] of this.#reservations) allocator.reservations.set(name, one)
     allocator.notes.advance(this.#nowMs)
     allocator.notes.load([...this.#notes.values()])
-    allocator.configure(
-      { pools: [pool('p', `192.0.2.1-192.0.2.${this.#size}`, { keepMs: KEEP_MS })], heldPools: [] },
-      '',
-    )
+    const last = this.#size
+    const blocks = `192.0.2.1-192.0.2.${last} 2001:db8::1-2001:db8::${last.toString(16)}`
+    allocator.configure({ pools: [pool('p', blocks, { keepMs: KEEP_MS })], heldPools: [] }, '')
     this.#leader = { allocator, applicants, writes: new Map() }
   }
 
@@ -187,8 +285,14 @@ class History {
       if (!decision) continue
       const { key, ingress } = decision.applicant.service
       if (/^address(Kept|Reserved)$/.test(decision.verdict.refusal?.code ?? '')) this.#tally.refused++
-      if (ingress[0]?.ip !== decision.service.ingress[0]?.ip) this.#judge(key, ingress[0]?.ip)
-      if (ingress[0]?.ip === this.#addressOf(key)) writes.delete(key)
+      const [had = [], has = []] = [decision.service.ingress, ingress].map((all) => all.map(({ ip }) => ip))
+      if (has.join() !== had.join())
+        this.#judge(
+          key,
+          has,
+          has.filter((one) => !had.includes(one)),
+        )
+      if (has.join() === this.#addressesOf(key).join()) writes.delete(key)
       else
         writes.set(key, () =>
           this.#services.set(key, {
@@ -213,16 +317,25 @@ class History {
     allocator.reservations.changed.clear()
   }
 
-  /** The leader has decided that the Service gets this address. */
-  #judge(key: string, address: string | undefined): void {
-    this.#story.push(`${key} gets ${address}`)
-    for (const { name, addresses, service: owner } of this.#reservations.values())
-      if (address && addresses.includes(address)) this.#expect(key === (owner || 'shop/d'), `${name} is not for ${key}`)
+  /** The leader has decided that the Service `has` these addresses. It did not have the `gained` ones before. */
+  #judge(key: string, has: readonly string[], gained: readonly string[]): void {
+    this.#story.push(`${key} gets ${has.join()}`)
+    const sharesWith = (other: string) => mayShare(this.#manifestOf(key), this.#manifestOf(other))
+    for (const { name, addresses, service: owner } of this.#reservations.values()) {
+      if (!overlap(gained, addresses)) continue
+      const user = owner || 'shop/d'
+      this.#expect(key === user || (OURS.includes(key) && sharesWith(user)), `${name} is not for ${key}`)
+    }
     if (this.#size < 24) return
-    for (const [owner, kept] of this.#kept) {
-      if (kept.untilMs <= this.#nowMs) continue
-      this.#expect((owner === key) === (kept.address === address), `${kept.address} is kept for ${owner}`)
-      if (owner === key) this.#tally.returned++
+    for (const [owner, { addresses, untilMs }] of this.#kept) {
+      if (untilMs <= this.#nowMs) continue
+      const isRight =
+        owner === key ? addresses.every((one) => has.includes(one)) : !overlap(gained, addresses) || sharesWith(owner)
+      this.#expect(isRight, `${addresses.join()} is kept for ${owner}`)
+      if (owner !== key) continue
+      this.#tally.returned++
+      if (addresses.length > 1) this.#tally.returnedBoth++
+      if (this.#services.keys().some((one) => overlap(this.#addressesOf(one), has))) this.#tally.returnedShared++
     }
     this.#kept.delete(key)
   }
@@ -236,8 +349,12 @@ class History {
     }
   }
 
-  #addressOf(key: string): string | undefined {
-    return this.#services.get(key)?.ingress[0]?.ip
+  #addressesOf(key: string): readonly string[] {
+    return this.#services.get(key)?.ingress.map(({ ip }) => ip) ?? []
+  }
+
+  #manifestOf(key: string): Service {
+    return this.#manifests.get(key) ?? assert.fail(key)
   }
 
   #expect(isSo: boolean, message: string): void {
