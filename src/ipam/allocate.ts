@@ -17,6 +17,7 @@ import type { Request } from './request.ts'
 
 /** Addresses that a Service without any may claim now, or the refusal that its user can mend (reasons.ts). */
 export function allocate(ledger: Ledger, request: Request): Found {
+  if (request.chosen) return { ok: true, bid: request.chosen }
   const now = search(ledger, request)
   if (now.ok || !ledger.heldBack) return now
   return unlessHeldBack(ledger, request, { now, later: search(ledger.heldBack.later, request) })

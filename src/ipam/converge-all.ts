@@ -10,8 +10,8 @@
 import { formatIp, otherFamily, parseIp } from '../lib/ip.ts'
 import { compareVersions } from '../lib/object.ts'
 import type { Service } from '../model/service.ts'
-import { converge, lacksSecond, prefersTwo, secondFrom, settle, type Verdict } from './converge.ts'
-import { primaryOf, stackOf } from './family.ts'
+import { converge, lacksSecond, prefersTwo, settle, type Verdict } from './converge.ts'
+import { primaryOf } from './family.ts'
 import type { Bid, Ledger } from './ledger.ts'
 import { reservationFor } from './promised.ts'
 import { recalled } from './recall.ts'
@@ -182,8 +182,5 @@ function giveUpSecond(ledger: Ledger, request: Request): Bid | null {
 function complete(ledger: Ledger, request: Request, { pool, ips: [first], terms }: Bid): Verdict {
   const second = first && ledger.firstUsable(pool, otherFamily(first.family), terms)
   const ips = [first, second].filter((ip) => !!ip).toSorted((a, b) => (a.family < b.family ? -1 : 1))
-  // As if the Service had requested exactly these.
-  const exactly = { ...request, wanted: { ok: true, ips }, stack: stackOf(ips.map(({ family }) => family)) } as const
-  const verdict = settle(ledger, exactly, review(ledger, request))
-  return { ...verdict, freed: [], waitsFor: secondFrom(ledger, request, { pool, ips, terms }) }
+  return { ...settle(ledger, { ...request, chosen: { pool, ips, terms } }, review(ledger, request)), freed: [] }
 }

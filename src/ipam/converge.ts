@@ -147,7 +147,7 @@ function refused(key: string, refusal: Refusal): Pick<Verdict, 'events' | 'refus
 }
 
 /** The pool that may get room for the second address of a Service that could have one, as a list. */
-export function secondFrom(ledger: Ledger, request: Request, bid: Bid): readonly string[] {
+function secondFrom(ledger: Ledger, request: Request, bid: Bid): readonly string[] {
   if (!lacksSecond(request, bid)) return []
   const { capacity } = ledger.fill(bid.pool, otherFamily(bid.ips[0]?.family ?? 'ipv4'))
   return capacity === 0n ? [] : [bid.pool]

@@ -7,7 +7,7 @@ import type { Service } from '../model/service.ts'
 import { quote } from '../model/wording.ts'
 import { addressesIn } from './address-lists.ts'
 import { type Stack, stackOf } from './family.ts'
-import type { Ledger } from './ledger.ts'
+import type { Bid, Ledger } from './ledger.ts'
 import { bound } from './promised.ts'
 import type { Refusal } from './refusal.ts'
 import { type Terms, termsOf } from './sharing.ts'
@@ -26,6 +26,8 @@ export type Request = Readonly<{
   stack: Stack | null
   /** The reservation that `wanted` comes from. */
   reservation?: Reservation
+  /** The addresses that were found for the Service earlier in this turn. */
+  chosen?: Bid
 }>
 
 /**
