@@ -200,3 +200,23 @@ test('reserved: a Service of two families keeps the address of the family that i
   cluster.reserve(door({ service: 'shop/web' }))
   assert.equal(addressOf(cluster, 'shop/web'), '192.0.2.1,2001:db8::5')
 })
+
+test('reserved: a sharing key alone does not give the address of the family that the owner lacks', () => {
+  const cluster = new Cluster(POOLS, [service('shop/web')])
+  cluster.reserve(door({ addresses: ['192.0.2.1', '2001:db8::1'], service: 'shop/web' }))
+  const asking = asks({ 'allow-shared-ip': 'k', loadBalancerIPs: '2001:db8::1' })
+  cluster.apply(service('shop/udp', { ...ipv6, ...asking, ...ports('UDP/53') }))
+  assert.match(cluster.verdicts.get('shop/udp')?.refusal?.message ?? '', /belongs to shop\/web/)
+  cluster.apply(service('shop/web', shares('k', 'TCP/53')))
+  assert.equal(addressOf(cluster, 'shop/udp'), '2001:db8::1')
+})
+
+test('reserved: a Service that binds it in order to share gets the address when the owner comes', () => {
+  const cluster = new Cluster(POOLS)
+  cluster.reserve(door({ service: 'shop/web' }))
+  const udp = shares('k', 'UDP/53')
+  cluster.apply(service('shop/udp', { ...udp, annotations: { ...udp.annotations, [BINDS]: 'door' } }))
+  assert.equal(addressOf(cluster, 'shop/udp'), undefined)
+  cluster.apply(service('shop/web', shares('k', 'TCP/53')))
+  assert.equal(addressOf(cluster, 'shop/udp'), '192.0.2.1')
+})

@@ -151,12 +151,8 @@ class History {
     const before = known ?? reservation(first, '', { namespaces: ['shop'], createdMs: this.#nowMs })
     const move = { ...before, addresses, service: to, takeFrom: from }
     if (this.#mustRefuse(move)) return this.#refuse(move, known)
-    for (const [key, kept] of this.#kept)
-      if (
-        overlap(kept.addresses, addresses) &&
-        (key === from || !mayShare(this.#manifestOf(key), this.#manifestOf(to)))
-      )
-        this.#kept.delete(key)
+    // From now on the reservation says who gets these addresses.
+    for (const [key, kept] of this.#kept) if (overlap(kept.addresses, addresses)) this.#kept.delete(key)
     this.#reserve(move)
     this.#decide()
     this.#write(2)
