@@ -16,6 +16,16 @@ const CASES: [annotation: string, label: string, said: RegExp | null][] = [
   ['metallb.universe.io/allow-shared-ip', '', /did you mean metallb.io\/allow-shared-ip\?$/],
   ['metallb.io/reservation', '', /did you mean ipam.metallb.io\/reservation\?$/],
   ['ipam.metallb.io/reservation', '', null],
+  ['ipam.metallb.io/resevation', '', /did you mean ipam.metallb.io\/reservation\?$/],
+  ['ipam.metalb.io/reservation', '', /did you mean ipam.metallb.io\/reservation\?$/],
+  ['ipam.metallb.io/address-pool', '', /did you mean metallb.io\/address-pool\?$/],
+  [
+    'ipam.metallb.io/name',
+    '',
+    /^there is no annotation "ipam.metallb.io\/name"; did you mean ipam.metallb.io\/reservation\?$/,
+  ],
+  ['', 'ipam.metallb.io/reservation', /has no effect; did you mean the annotation ipam.metallb.io\/reservation\?$/],
+  ['ipam.metallb.io/reservation', 'ipam.metallb.io/reservation', null],
   ['metal3.io/address-pool', '', null],
   ['mylab.example/owner', '', null],
   [

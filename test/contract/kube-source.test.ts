@@ -370,6 +370,19 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
+    'what may only be undefined is waited for while a right is missing, and holds up nothing if it is not there',
+    async (scene) => {
+      let [status, isStarted] = [403, false]
+      scene.server.refuse = () => ({ status })
+      const start = scene.open({ optional: 'ifUndefined' }).start(scene.recorder)
+      const started = start.then(() => (isStarted = true))
+      await scene.until('it is said', () => scene.log.some(({ msg }) => msg.includes('lacks a right')))
+      assert.equal(isStarted, false)
+      status = 404
+      await started
+    },
+  ],
+  [
     'a field selector that the server does not know is applied here',
     async (scene) => {
       scene.server.apply('ours', { spec: { type: 'LoadBalancer' } })

@@ -6,8 +6,8 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { scratchDirectory } from '../../../lab/cluster/scratch.ts'
 import { pool } from '../../../test/model/objects.ts'
+import { SimClock } from '../../../test/sim/clock.ts'
 import { MemoryObjects } from '../../../test/sim/memory-objects.ts'
-import { systemClock } from '../../lib/clock.ts'
 import { createLog } from '../../lib/log.ts'
 import { isNote, type KubeObject, type ObjectSink, type ObjectSource } from '../../lib/object.ts'
 import { fieldsOf } from '../../lib/unchecked.ts'
@@ -16,6 +16,7 @@ import { Controller } from './controller.ts'
 import { judgeReservation } from './webhooks/reservations.ts'
 
 const [namespace, log] = ['metallb-system', createLog('none')]
+const clock = new SimClock()
 const KEEPING = pool('p', ['192.0.2.1-192.0.2.9'], { keepFor: '1h' })
 const metadata = (name: string, where: string) => ({ name, namespace: where, labels: {}, annotations: {} })
 const service = (name: string): KubeObject => {
@@ -36,7 +37,7 @@ async function run(client: ObjectSource & ObjectSink, ...steps: readonly ((contr
     source: client,
     sink: client,
     log,
-    clock: systemClock,
+    clock,
     namespace,
     classes: [],
     fillDefaults: true,
@@ -85,6 +86,25 @@ test('who deletes the note frees the address', async () => {
   assert.deepEqual([held, api.objects.has(NOTE)], [{ other: '192.0.2.1' }, false])
 })
 
+test('notes are stored when their CRD arrives late', async () => {
+  const api = new MemoryObjects({ versioned: true })
+  const client = api.open()
+  let isDefined = false
+  const writeStatus: ObjectSink['writeStatus'] = async (write) =>
+    isDefined || !isNote(write.object) ? client.writeStatus(write) : { type: 'gone' }
+  api.apply(KEEPING, service('a'), service('web'))
+  await run(
+    { ...client, writeStatus },
+    () => api.delete('Service', 'shop', 'web'),
+    () => clock.advance(25_000),
+    () => {
+      isDefined = true
+      return clock.advance(10_000)
+    },
+  )
+  assert.deepEqual([statusOf(api, NOTE.replace('web', 'a'))['state'], statusOf(api, NOTE)['state']], ['InUse', 'Kept'])
+})
+
 test('a pool comes back under another name and another leader; only meanwhile are there notes', async () => {
   const api = new MemoryObjects({ versioned: true })
   const notes = () =>
@@ -107,7 +127,7 @@ test('a reservation says who has it since when, and has a Warning when its pool 
   assert.deepEqual(await run(api.open()), { a: '192.0.2.2', web: '192.0.2.1' })
   const { since, ...status } = statusOf(api, 'AddressReservation/metallb-system/door')
   assert.deepEqual(status, { addresses: ['192.0.2.1'], service: 'shop/web', state: 'InUse', message: '' })
-  assert.ok(Date.parse(String(since)) <= Date.now())
+  assert.ok(Date.parse(String(since)) <= clock.wallMs())
   await run(api.open(), () => api.delete('IPAddressPool', namespace, 'p'))
   const events = api.eventWrites.filter(({ reason }) => reason === 'reservationRefused').map(({ message }) => message)
   assert.deepEqual(events, ['there is no pool "p"; create the pool, or change spec.pool'])
