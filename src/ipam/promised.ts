@@ -121,6 +121,18 @@ export function whyNotFor(ledger: Ledger, { service, terms }: Request, reservati
   return owner === '' || isSharing ? null : `belongs to ${owner}; ${moveFrom(owner, service)}`
 }
 
+/** The same for an address of a family that spec.service lacks. No user of that address would check the terms of sharing. */
+function whyNotBeside(
+  ledger: Ledger,
+  { service, terms }: Request,
+  { reservation: { service: owner }, address }: Readonly<{ reservation: Reservation; address: string }>,
+): string | null {
+  const lease = owner === service.key ? null : ledger.leaseOf(owner)
+  if (!lease || lease.ips.includes(address)) return null
+  const conflict = ledger.conflict(service.key, { pool: lease.pool, ips: ipsOf({ addresses: lease.ips }), terms })
+  return conflict && `belongs to ${owner}; ${moveFrom(owner, service)}`
+}
+
 /** Whether spec.service has the addresses. */
 export function isWithOwner(ledger: Ledger, { service, addresses }: Reservation): boolean {
   return ledger.leaseOf(service)?.ips.some((address) => addresses.includes(address)) ?? false
@@ -152,7 +164,9 @@ export function whyPromised(ledger: Ledger, request: Request, address: string): 
   if (!reservation && kept.length === 0) return null
   const isMoved = reservation?.takeFrom === service.key && isWithOwner(ledger, reservation)
   if (addressesOf(service).includes(address) && !isMoved) return null
-  const foreign = reservation ? whyNotFor(ledger, request, reservation) : null
+  const foreign = reservation
+    ? (whyNotFor(ledger, request, reservation) ?? whyNotBeside(ledger, request, { reservation, address }))
+    : null
   if (foreign !== null)
     return {
       code: 'addressReserved',

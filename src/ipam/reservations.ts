@@ -86,8 +86,10 @@ export class Reservations {
     if (reservation?.service !== service.key || !isWithOwner(this.#ledger, reservation)) return
     const from = this.#hooks.serviceOf(displacedBy(request))
     if (from && addressesOf(from).some((address) => lease?.ips.includes(address))) this.#hooks.touch(from.key)
+    if (!lease || lease.ips.join() === had.join()) return
     // Those that share the addresses may come now.
-    if (lease && lease.ips.join() !== had.join()) this.#hooks.free([lease.pool])
+    this.#hooks.free([lease.pool])
+    for (const key of this.#binders.all(reservation.name)) if (key !== service.key) this.#hooks.touch(key)
   }
 
   /** Chooses addresses for the reservations that lack them. Call it when all that Services keep is booked. */

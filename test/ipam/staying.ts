@@ -159,7 +159,7 @@ class History {
     this.#tally.moved++
     if (addresses.length > 1) this.#tally.movedBoth++
     const isHalfDone = overlap(this.#addressesOf(from), addresses) === overlap(this.#addressesOf(to), addresses)
-    if (!isHalfDone || this.#roll(2) === 0) return
+    if (!isHalfDone || this.#roll(4) === 0) return
     this.#tally.diedInMove++
     this.#die()
   }
