@@ -30,8 +30,8 @@ export type WatchedResource = Readonly<{
   namespace?: string
   labelSelector?: string
   fieldSelector?: string
-  /** A missing CRD or right is reported, but does not delay the start. */
-  optional?: boolean
+  /** A missing CRD or right is reported, but does not delay the start. `ifUndefined`: only a missing CRD does not. */
+  optional?: boolean | 'ifUndefined'
   /** How many objects are kept. Others are ignored. Default: all. */
   most?: number
   /** Returns what is kept of an object, and null for one that is ignored. */
@@ -308,7 +308,6 @@ export class Follower {
   }
 
   #refuse(code: KubeFaultCode, message: string): void {
-    const { wanted } = this.#options
     if (this.#refused !== code) {
       this.#refusals = 0
       this.#isRefusalSaid = false
@@ -317,7 +316,12 @@ export class Follower {
     this.#refusals++
     const wasAccepted = this.#reached !== ''
     if (!this.#isRefusalSaid && this.#refusals > (wasAccepted ? PASSING_REFUSALS : 0)) this.#sayRefused(code, message)
-    if (wanted.optional) this.#release()
+    if (this.#canDoWithout(code)) this.#release()
+  }
+
+  #canDoWithout(code: KubeFaultCode): boolean {
+    const { optional } = this.#options.wanted
+    return optional === true || (optional === 'ifUndefined' && code === 'notFound')
   }
 
   #sayRefused(code: KubeFaultCode, message: string): void {
@@ -325,7 +329,9 @@ export class Follower {
     this.#isRefusalSaid = true
     const verb = this.#position === null ? 'list' : 'watch'
     const why = REFUSED[code]
-    log[wanted.optional ? 'warn' : 'error'](`cannot ${verb} ${wanted.resource.plural}: ${why}`, { error: message })
+    log[this.#canDoWithout(code) ? 'warn' : 'error'](`cannot ${verb} ${wanted.resource.plural}: ${why}`, {
+      error: message,
+    })
   }
 
   /** Lets callers continue without this resource. */

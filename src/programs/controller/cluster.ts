@@ -135,6 +135,7 @@ function wantedIn(namespace: string): readonly WatchedResource[] {
     { resource: SECRETS, namespace, fieldSelector: 'type!=helm.sh/release.v1' },
     ...configurationIn(namespace),
     { resource: CONFIGURATION_STATES, namespace, optional: true },
-    { resource: ADDRESS_RESERVATIONS, namespace, optional: true },
+    // A controller that may not read the reservations would hand out reserved addresses.
+    { resource: ADDRESS_RESERVATIONS, namespace, optional: 'ifUndefined' },
   ]
 }

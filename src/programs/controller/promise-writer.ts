@@ -10,7 +10,7 @@ import type { Clock, Timer } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import { isNote, type ObjectSink, RESERVATION } from '../../lib/object.ts'
 import type { Fields } from '../../lib/unchecked.ts'
-import { type AddressNote, noteName, statusOfNote } from '../../model/reservation.ts'
+import { type AddressNote, noteName, serviceOfNote, statusOfNote } from '../../model/reservation.ts'
 import { Writer } from '../daemon/writer.ts'
 import type { ServiceEntry, Services } from './services.ts'
 import type { PromiseChange, StoredPromises } from './stored-promises.ts'
@@ -28,6 +28,8 @@ export type PromiseWriterOptions = Readonly<{
 
 /** The end of a kept address is looked for at most every second, and at least every hour: the clock may be set. */
 const LOOK_MS = { least: 1000, most: 3_600_000 }
+/** While the CRD is missing, one note is tried again after this time. */
+const RETRY_MS = 10_000
 
 export class PromiseWriter {
   readonly #options: PromiseWriterOptions
@@ -38,6 +40,9 @@ export class PromiseWriter {
   readonly #pending = new Map<string, Fields>()
   /** Services whose note this term deletes. Any other deletion is by somebody who wants the address to be free. */
   readonly #deleting = new Set<string>()
+  /** Services whose note was not stored, because the CRD is missing. */
+  readonly #unstored = new Set<string>()
+  #retry: Timer | null = null
   #timer: Timer | null = null
   #timerForMs = Number.POSITIVE_INFINITY
   #isMissingSaid = false
@@ -92,6 +97,7 @@ export class PromiseWriter {
       yield
     }
     this.#awaitEnd()
+    this.#retryLater()
   }
 
   /** Resolves when all is written. */
@@ -101,6 +107,8 @@ export class PromiseWriter {
 
   close(): void {
     this.#timer?.cancel()
+    this.#retry?.cancel()
+    this.#unstored.clear()
     this.#writer.close()
   }
 
@@ -114,6 +122,7 @@ export class PromiseWriter {
     const { promises, namespace } = this.#options
     const [name, note] = [noteName(service), this.#allocator.ledger.promises.noteOf(service)]
     const stored = promises.notes.get(service)
+    this.#unstored.delete(service)
     if (!note && stored === undefined) {
       // If a write is under way, its event leads here again.
       this.#pending.delete(name)
@@ -144,16 +153,41 @@ export class PromiseWriter {
   }
 
   #send(name: string, status: Fields): void {
-    const { promises, log, namespace } = this.#options
+    const { promises, namespace } = this.#options
     const object = { kind: RESERVATION, namespace, name }
     this.#pending.set(name, status)
     this.#writer.status({ object, status, annotations: {} }, (outcome) => {
       if (this.#pending.get(name) === status) this.#pending.delete(name)
       if (outcome.type === 'written' && outcome.resourceVersion === undefined) promises.wrote(name, status)
-      if (outcome.type !== 'gone' || !isNote(object) || !('state' in status) || this.#isMissingSaid) return
-      this.#isMissingSaid = true
-      log.warn('a restart will forget who had which address: apply the CRD addressreservations.ipam.metallb.io')
+      if (outcome.type === 'written') this.#tryAgain(this.#unstored)
+      else if (outcome.type === 'gone' && isNote(object) && 'state' in status) this.#notStored(serviceOfNote(name))
     })
+  }
+
+  #notStored(service: string): void {
+    const { log, poke } = this.#options
+    this.#unstored.add(service)
+    if (!this.#retry) poke()
+    if (this.#isMissingSaid) return
+    this.#isMissingSaid = true
+    log.warn('a restart will forget who had which address: apply the CRD addressreservations.ipam.metallb.io')
+  }
+
+  /** If that note is stored, all others follow. */
+  #retryLater(): void {
+    if (this.#unstored.size === 0) return
+    this.#retry ??= this.#options.clock.after(RETRY_MS, () => {
+      this.#retry = null
+      this.#tryAgain(this.#unstored.values().take(1))
+    })
+  }
+
+  #tryAgain(services: Iterable<string>): void {
+    for (const service of services) {
+      this.#unstored.delete(service)
+      this.#allocator.notes.changed.add(service)
+      this.#options.poke()
+    }
   }
 
   #awaitEnd(): void {
