@@ -13,6 +13,7 @@ export type AnnotationName = (typeof NAMES)[number]
 /** The annotation that controllers write together with the address of a Service, earlier with the older prefix. */
 export const WRITTEN = 'ip-allocated-from-pool'
 const KEYS = NAMES.map((name) => PREFIX + name)
+const BINDS_PREFIX = BINDS.slice(0, BINDS.indexOf('/') + 1)
 type Annotated = Pick<Service, 'annotations'>
 
 /** The value under the current key if that is present, even if it is empty; else the value under the older key. */
@@ -33,7 +34,7 @@ function own(annotations: Annotated['annotations'], key: string): string | undef
 export type UnknownAnnotation = Readonly<{ field: 'annotations' | 'labels'; key: string; message: string }>
 
 /** Our prefixes, and what people make of them, such as `metalb.io/`. The chart's webhook for Services has the same. */
-const LIKE_OURS = /^m[a-z]*l[a-z-]*b[a-z.]*\//
+const LIKE_OURS = /^(?:ipam\.)?m[a-z]*l[a-z-]*b[a-z.]*\//
 /** Ours have at most 20 characters. On a long one, the time of LIKE_OURS grows with the third power. */
 const LONGEST_PREFIX = 32
 /** Of the labels of a Service, and of its annotations. A tenant can write thousands, and each is compared with all of ours. */
@@ -47,10 +48,13 @@ export function unknownAnnotations(
   const { annotations, labels = {} } = service
   const misspelt = keysLikeOurs(annotations).filter((key) => {
     const name = nameIn(key)
-    return name === null ? meantBy(key) !== undefined : name !== WRITTEN && !NAMES.some((known) => known === name)
+    return name === null
+      ? key !== BINDS && meantBy(key) !== undefined
+      : name !== WRITTEN && !NAMES.some((known) => known === name)
   })
   const misplaced = keysLikeOurs(labels).filter((key) => {
     const meant = meantBy(key)
+    if (meant === BINDS) return !Object.hasOwn(annotations, BINDS)
     return NAMES.some((name) => PREFIX + name === meant && !hasAnnotation(service, name))
   })
   return [
@@ -85,9 +89,11 @@ export function nameIn(key: string): string | null {
 /** The annotation that was probably meant by an unknown one. A truncated name may differ more than a misspelt one. */
 export function meantBy(key: string): string | undefined {
   const name = key.slice(key.indexOf('/') + 1)
-  if (BINDS.endsWith(`/${name}`)) return BINDS
   const whole = name.length < 4 ? undefined : NAMES.find((known) => known.startsWith(name))
-  return whole === undefined ? nearest(PREFIX + name, KEYS) : PREFIX + whole
+  const meant = whole === undefined ? nearest(PREFIX + name, KEYS) : PREFIX + whole
+  // No other annotation has the prefix of BINDS.
+  const isBinding = key.startsWith(BINDS_PREFIX) || nearest(BINDS_PREFIX + name, [BINDS]) !== undefined
+  return meant ?? (isBinding ? BINDS : undefined)
 }
 
 function adviceOn(key: string): string {

@@ -121,6 +121,10 @@ export const ANNOTATIONS: readonly (readonly [string, string])[] = [
     'metalb.io/address-pool',
     'Warning: there is no annotation "metalb.io/address-pool"; did you mean metallb.io/address-pool?\n',
   ],
+  [
+    'ipam.metallb.io/resevation',
+    'Warning: there is no annotation "ipam.metallb.io/resevation"; did you mean ipam.metallb.io/reservation?\n',
+  ],
   ['metallb.io/address-pool', ''],
   ['metallb.universe.tf/ip-allocated-from-pool', ''],
   ['example.com/adress-pool', ''],

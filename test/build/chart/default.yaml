@@ -1291,9 +1291,10 @@ webhooks:
       - name: unknown-annotation
         expression: >-
           object.spec.type == 'LoadBalancer' && (has(object.metadata.annotations) &&
-          object.metadata.annotations.exists(key, key.matches('^m[a-z]*l[a-z-]*b[a-z.]*/') && !key.matches(
+          object.metadata.annotations.exists(key, key.matches('^(ipam[.])?m[a-z]*l[a-z-]*b[a-z.]*/') &&
+          key != 'ipam.metallb.io/reservation' && !key.matches(
           '^metallb[.](io|universe[.]tf)/(address-pool|allow-shared-ip|loadBalancerIPs|healthCheckNodePort|ip-allocated-from-pool)$')) ||
-          has(object.metadata.labels) && object.metadata.labels.exists(key, key.matches('^m[a-z]*l[a-z-]*b[a-z.]*/')))
+          has(object.metadata.labels) && object.metadata.labels.exists(key, key.matches('^(ipam[.])?m[a-z]*l[a-z-]*b[a-z.]*/')))
 ---
 # Source: metallb/templates/webhooks.yaml
 # The webhooks that the API server calls before it stores an object of metallb.io. The names are MetalLB's. The
