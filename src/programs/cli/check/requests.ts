@@ -12,12 +12,13 @@ import { Ledger } from '../../../ipam/ledger.ts'
 import type { Refusal } from '../../../ipam/refusal.ts'
 import { type Request, requestOf } from '../../../ipam/request.ts'
 import { type SharingConflict, Usage } from '../../../ipam/sharing.ts'
-import { formatIp, parseIp } from '../../../lib/ip.ts'
+import { formatIp } from '../../../lib/ip.ts'
 import { type KubeObject, keyOf, keyOfObject, RESERVATION } from '../../../lib/object.ts'
 import type { Problem } from '../../../lib/problem.ts'
 import { fieldText } from '../../../lib/problem.ts'
 import { type AnnotationName, LEGACY_PREFIX, PREFIX } from '../../../model/annotations.ts'
 import { FLEET_ADDRESS } from '../../../model/fleet.ts'
+import { BINDS } from '../../../model/reservation.ts'
 import type { IPAddressPoolSpec } from '../../../model/resources.generated.ts'
 import type { Service } from '../../../model/service.ts'
 import { list, quote } from '../../../model/wording.ts'
@@ -37,7 +38,9 @@ export function* requestWarnings(subject: Subject): Generator<Problem> {
       const { code, message } = refusal
       yield warning(object, { field: fieldOf(service, code), code, message })
     }
-    if (!refusal) yield* askedTwice(requestOf(service, ledger ?? undefined), object, usages)
+    const request = requestOf(service, ledger ?? undefined)
+    const wishes = refusal ? unchosenOf(request, refusal) : wishesOf(request, ledger)
+    yield* askedTwice({ ...request, wishes }, object, usages)
   }
 }
 
@@ -101,6 +104,7 @@ function fieldOf(service: Service, code: Refusal['code']): string {
 }
 
 function fieldOfAddresses(service: Service): string | undefined {
+  if (Object.hasOwn(service.annotations, BINDS)) return fieldText(['metadata', 'annotations', BINDS])
   const external = service.externalIps.length === 0 ? undefined : 'spec.externalIPs'
   return (
     fieldOfAnnotation(service, 'loadBalancerIPs') ?? (service.loadBalancerIp === '' ? external : 'spec.loadBalancerIP')
@@ -112,11 +116,26 @@ function fieldOfAnnotation({ annotations }: Service, name: AnnotationName): stri
   return key === undefined ? undefined : fieldText(['metadata', 'annotations', key])
 }
 
-function* askedTwice(request: Request, object: KubeObject, usages: Map<string, Usage>): Generator<Problem> {
-  const { service, wanted, terms } = request
-  if (!wanted.ok) return
-  for (const ip of wanted.ips.length > 0 ? wanted.ips : service.ingress.flatMap((held) => parseIp(held.ip) ?? [])) {
-    const address = formatIp(ip)
+/** The addresses that the Service asks for or has, without those that it gives up in a move. */
+function wishesOf({ service, wanted }: Request, ledger: Ledger | null): readonly string[] {
+  const addresses = wanted.ok && wanted.ips.length > 0 ? wanted.ips.map(formatIp) : addressesOf(service)
+  return addresses.filter((address) => ledger?.promises.reservationsOf(address)[0]?.takeFrom !== service.key)
+}
+
+/** Stands for the address of the Service's reservation, if the controller has yet to choose it. */
+function unchosenOf({ reservation }: Request, { code }: Refusal): readonly string[] {
+  const isOpen = code === 'invalidReservation' && reservation?.addresses.length === 0
+  return isOpen ? [`the address of AddressReservation ${reservation.name}`] : []
+}
+
+type Wishing = Request & Readonly<{ wishes: readonly string[] }>
+
+function* askedTwice(
+  { service, terms, wishes }: Wishing,
+  object: KubeObject,
+  usages: Map<string, Usage>,
+): Generator<Problem> {
+  for (const address of wishes) {
     const usage = usages.get(address) ?? new Usage()
     usages.set(address, usage)
     const conflict = usage.conflict(service.key, terms)
