@@ -60,6 +60,7 @@ test('every option is read', () => {
     namespace: 'lb',
     classes: ['x', 'y'],
     ignoreExcludeLabel: true,
+    evenSpread: false,
   })
 })
 

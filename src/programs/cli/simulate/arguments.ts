@@ -25,6 +25,7 @@ export type SimulateArguments = Readonly<{
   classes: readonly string[]
   /** Null: not given, so the Nodes decide. */
   ignoreExcludeLabel: boolean | null
+  evenSpread: boolean
 }>
 
 /** Throws a Fault that says what is wrong with the arguments. `values` are those of all `args`. */
@@ -46,6 +47,7 @@ export function parseArguments(values: Values<typeof SIMULATE_FLAGS>, args: read
     namespace: values.namespace,
     classes: values['lb-class'],
     ignoreExcludeLabel: values['ignore-exclude-lb'],
+    evenSpread: values['l2-even-spread'],
   }
 }
 

@@ -30,10 +30,12 @@ export const SIMULATE_FLAGS = {
   'ignore-exclude-lb': optionalToggle({
     help: 'announce also from nodes labelled exclude-from-external-load-balancers',
   }),
+  'l2-even-spread': toggle({ help: 'choose Layer 2 owners as speakers with this flag do', initial: false }),
 }
 
 export const SIMULATE_NOTES = `
 A path is a YAML or JSON file, a directory (read as a whole), or - for stdin. Kinds that decide nothing are counted.
+All health checks pass, and no node waits for its failback.
 
 Exit status: 0 all is well; 1 an error, or a Service without an address; 2 unusable arguments or unreadable files.
 
