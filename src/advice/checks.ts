@@ -58,7 +58,7 @@ export type Snapshot = InstallationFacts &
 export type Check = Readonly<{
   group: 'speakers' | 'cluster' | 'nodes' | 'bgp sessions' | 'configuration' | 'services'
   /** What should be so. */
-  title: string
+  title: string | ((snapshot: Snapshot) => string)
   /** Returns what is not so. Throws a Fault if that is not known. */
   find(snapshot: Snapshot): readonly Finding[]
 }>
@@ -111,7 +111,7 @@ export const CHECKS: readonly Check[] = [
   onNodes('nodes', 'no other program speaks BGP with our routers', 'bgpPortTaken'),
   onNodes('nodes', 'the nodes have the interfaces that advertisements name', 'interfaceMissing'),
   onNodes('nodes', 'the interfaces for Layer 2 have a carrier', 'noCarrier'),
-  onNodes('nodes', 'no node waits for its failback', 'nodeWaits'),
+  onNodes('nodes', 'no node waits to get its addresses back', 'nodeWaits'),
   onNodes('nodes', 'nothing hinders the search for open connections', 'connectionsOff'),
   {
     group: 'nodes',
@@ -141,15 +141,15 @@ export const CHECKS: readonly Check[] = [
   { group: 'services', title: 'no annotation of a Service is misspelt', find: ({ misspelt }) => misspelt },
   ofServices('no Service has the address of a node or a gateway', ({ state }) => state === 'taken'),
   { group: 'services', title: 'Services use addresses of the pools only as permitted', find: ({ clashes }) => clashes },
-  ofServices('all addresses are announced', ({ state }) => state === 'silent'),
+  ofServices(announcedTitle, ({ state }) => state === 'silent'),
   {
     group: 'services',
-    title: 'no Pod that was tried refuses the port of its Service',
+    title: 'no Pod that was probed refuses the targetPort of its Service',
     find: ({ behind }) => [...behind].flatMap(([service, backends]) => portFindings(service, backends)),
   },
   ofServices('no speaker hears wrong answers when it asks for an address', ({ state }) => state === 'disputed'),
   { group: 'services', title: 'no other machine claims an address', find: findConflicts },
-  onNodes('services', 'the health checks of Services pass somewhere', 'healthCheckNeverPassed'),
+  onNodes('services', 'each health check of a Service passes on some node', 'healthCheckNeverPassed'),
   onNodes('services', 'no router answers for our addresses by proxy ARP', 'proxyArp'),
 ]
 
@@ -178,7 +178,14 @@ function onNodes(group: Check['group'], title: string, ...codes: readonly NodeCo
   return { group, title, find }
 }
 
-function ofServices(title: string, isMeant: (row: ServiceRow) => boolean): Check {
+/** That no Service has a finding does not show that all are announced. */
+function announcedTitle({ overview: { services } }: Snapshot): string {
+  const open = services.filter(({ state, check }) => state === 'assigned' || check === 'unchecked').length
+  if (open === 0) return 'all addresses are announced'
+  return `no Service is known to be unannounced; ${open} ${open === 1 ? 'is' : 'are'} not confirmed yet`
+}
+
+function ofServices(title: Check['title'], isMeant: (row: ServiceRow) => boolean): Check {
   return { group: 'services', title, find: ({ overview }) => overview.services.filter(isMeant).map(serviceFinding) }
 }
 
@@ -223,7 +230,8 @@ function findEnding({ certificate, namespace, nowMs }: Snapshot): readonly Findi
   if (!certificate || certificate.endMs - nowMs > ENDING_MS) return []
   const { endMs, secret } = certificate
   const day = new Date(endMs).toISOString().slice(0, 10)
-  const cure = secret === '' ? 'renew the files in --cert-dir' : 'without its Secret, a new one is made'
+  const cure =
+    secret === '' ? 'renew the files in --cert-dir' : 'delete its Secret, and the controller makes a new certificate'
   const message = `the certificate of the webhooks ends on ${day} and was not renewed; ${cure}`
   const fix = secret === '' ? '' : `kubectl -n ${namespace} delete secret ${secret}`
   return [{ code: 'certificateExpires', severity: 'error', message, fix }]

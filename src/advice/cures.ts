@@ -21,7 +21,7 @@ const CURES: Readonly<Record<Unannounced['reason'], string>> = {
   clusterWithdrawn: '',
   conflictingAdvertisements: '',
   nodeNetworkUnavailable: 'repair the network plugin of the node',
-  nodeLabeledExcludeBalancers: `where traffic shall come in, remove it: run kubectl label node NODE ${EXCLUDE_LABEL}-`,
+  nodeLabeledExcludeBalancers: `remove it where traffic should come in: run kubectl label node NODE ${EXCLUDE_LABEL}-`,
   nodeLeaving:
     'if the node should stay, remove the taint that marks it, or end its drain: run kubectl metallb undrain NODE',
   healthCheckFailing: 'check what listens on that port of the node',

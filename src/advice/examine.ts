@@ -63,7 +63,8 @@ export function examine(snapshot: Snapshot, checks: readonly Check[] = CHECKS): 
   }
 }
 
-function resultOf({ group, title, find }: Check, snapshot: Snapshot) {
+function resultOf({ group, title: words, find }: Check, snapshot: Snapshot) {
+  const title = typeof words === 'string' ? words : words(snapshot)
   try {
     return { group, title, unknown: '', found: find(snapshot).map((one): Finding => ({ ...one, group })) }
   } catch (thrown) {

@@ -41,7 +41,7 @@ const MANY = Array.from({ length: 102 }, (_, at) => ({ protocol: 'TCP', port: at
 const [IPV4, IPV6] = [{ ip: '10.0.0.1' }, { ip: '2001:db8::1' }]
 const CASES: readonly (readonly ['l2' | 'bgp', Partial<Service>, ConnectionsSummary | undefined, RegExp])[] = [
   ['l2', {}, undefined, /^they break .* speaker\.connections=find/],
-  ['l2', {}, ALL, /^kept for TCP: a node asks the nodes that answered before it[^;]*$/],
+  ['l2', {}, ALL, /^kept for TCP: a node asks the former owners of the address[^;]*$/],
   ['l2', { ports: [{ protocol: 'TCP', port: 443 }, UDP] }, ALL, /^kept for TCP.*;not kept on 443\/UDP$/],
   ['l2', { ports: [UDP] }, ALL, /^not kept on 443\/UDP$/],
   ['l2', { ports: MANY }, ALL, /^kept for TCP.*;not kept on 101\/TCP and 102\/TCP: only the first 100 /],

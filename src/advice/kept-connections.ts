@@ -50,7 +50,7 @@ export function connectionsSummary(
 /** Speakers that cannot say that they lack the program, because they know nothing of it. */
 export function unawareFindings(summary: ConnectionsSummary | undefined): readonly Finding[] {
   const message =
-    'the speaker runs without the program "connections", which others have; finish the rollout of the speakers'
+    'the speaker runs without the program "connections", which other speakers have; finish the rollout of the speakers'
   return (summary?.unaware ?? []).map((node) => {
     return { code: MISSING, severity: 'warning', message, fix: '', concerns: [`Node ${node}`] }
   })
@@ -89,7 +89,7 @@ export function connectionFacts(service: AnnouncedService, { endpoints, world, s
     }),
     ...(others.length > 0 ? [note(`not kept on ${portsText(others)}`)] : []),
     ...(beyond.length > 0
-      ? [note(`not kept on ${portsText(beyond)}: only the first ${MOST_KEPT_PORTS} TCP ports of a Service are`)]
+      ? [note(`not kept on ${portsText(beyond)}: only the first ${MOST_KEPT_PORTS} TCP ports of a Service are kept`)]
       : []),
   ]
 }
@@ -103,7 +103,7 @@ function howKept(routes: number | null): Fact {
   if (routes !== null && routes > MOST_TRIES) {
     return note(`kept only in part: ${routes} nodes announce, and a packet is tried on ${MOST_TRIES}`)
   }
-  const asked = routes === null ? 'the nodes that answered before it' : 'the others that announce'
+  const asked = routes === null ? 'the former owners of the address' : 'the others that announce'
   return { holds: true, about: '', text: `kept for TCP: a node asks ${asked}, within its own network` }
 }
 

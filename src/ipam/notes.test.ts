@@ -210,6 +210,6 @@ test('kept: a Service that comes back with another sharing key does not blame th
   for (const key of ['shop/tcp', 'shop/udp']) cluster.delete(key)
   cluster.apply(sharer('shop/tcp', 'TCP/53', 'other'))
   assert.deepEqual(said(cluster, 'keptAddressGivenUp'), [
-    '192.0.2.1 is no longer kept for shop/udp: this Service had it, too, and no longer shares it on the same terms',
+    '192.0.2.1 is no longer kept for shop/udp: both Services had the address, and can no longer share it',
   ])
 })

@@ -129,7 +129,7 @@ export class Notes {
       const isAsked = request.wanted.ok && request.wanted.ips.length > 0
       const isOwn = this.#ledger.promises.keptAt(address).some((note) => note.service === service.key)
       const unasked = isOwn
-        ? 'this Service had it, too, and no longer shares it on the same terms'
+        ? 'both Services had the address, and can no longer share it'
         : 'no other address was free, so add addresses to the pool'
       const why = isAsked ? 'this Service asks for it' : unasked
       return ended.slice(0, 1).map((note): ServiceEvent => {

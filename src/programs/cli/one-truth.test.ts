@@ -222,6 +222,7 @@ async function agreed(mistakes: readonly Mistake[]): Promise<readonly Finding[]>
     for (const { message, code } of status.findings)
       assert.equal(words.split(`${message} (${code})`).length, 2, `${message} once in\n${text}`)
   }
+  assert.doesNotMatch(printed[1]?.text ?? '', /all addresses are announced/, 'no speaker has said so')
   for (const [at, answer] of answers.entries()) {
     const own = status.findings.filter(({ concerns }) => concerns?.includes(things[at]?.[2] ?? ''))
     assert.ok(own.length === 0 || answer.isTrouble, `${answer.name} has trouble`)

@@ -35,7 +35,7 @@ const SILENT = {
   status: 'False',
   reason: 'nodeLabeledExcludeBalancers',
   message:
-    'no node may announce shop/intranet: worker-1 carries the label node.kubernetes.io/exclude-from-external-load-balancers; where traffic shall come in, remove it: run kubectl label node worker-1 node.kubernetes.io/exclude-from-external-load-balancers-',
+    'no node may announce shop/intranet: worker-1 carries the label node.kubernetes.io/exclude-from-external-load-balancers; remove it where traffic should come in: run kubectl label node worker-1 node.kubernetes.io/exclude-from-external-load-balancers-',
   lastTransitionTime: '2027-03-01T08:58:00Z',
 }
 const FROM_OFFICE = { 'metallb.io/ip-allocated-from-pool': 'office' }

@@ -30,7 +30,8 @@ export function explainAddress(ip: string, { view, status, heard }: Sources): Ex
   const where = pool ? `of pool ${pool.name}` : 'in no pool'
   const foreign = foreignFacts(view, (address) => address === ip)
   const holders = [...users.map(({ service }) => service), ...foreign.map(({ about }) => about)]
-  const whose = holders.length === 0 ? 'no Service has it' : `${list(holders)} has it`
+  const whose =
+    holders.length === 0 ? 'no Service has it' : `${list(holders)} ${holders.length === 1 ? 'has' : 'have'} it`
   return {
     ...QUIET,
     answer: `it is ${where}, and ${whose}${besides.join('')}`,
@@ -74,7 +75,7 @@ export function explainPool(pool: Pool, { view, status }: Sources): Explanation 
   if (pool.blocks.length === 0 && pool.partners) return replaced(pool.partners, 'addresses')
   return {
     ...QUIET,
-    answer: `${fills.join(', ')}${pool.autoAssign ? '' : '; only Services that name it get addresses of it'}${next.length > 0 ? `; ${nextText({ next })}` : ''}`,
+    answer: `${fills.join(', ')}${pool.autoAssign ? '' : '; only Services that name the pool get its addresses'}${next.length > 0 ? `; ${nextText({ next })}` : ''}`,
     concerns: [`IPAddressPool ${pool.name}`, ...waiting.map(({ service }) => `Service ${service}`)],
     network: { pool: pool.name },
     steps: [

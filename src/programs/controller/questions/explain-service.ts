@@ -176,7 +176,9 @@ function requestStep(service: Service): ExplainStep {
     ),
     fact(
       null,
-      all.length === 0 ? 'the Service asks for no certain pool or address' : `the Service asks for ${all.join(', ')}`,
+      all.length === 0
+        ? 'the Service asks for no particular pool or address'
+        : `the Service asks for ${all.join(', ')}`,
     ),
     ...unknownAnnotations(service, 3).map(({ message }) => fact(false, message)),
   ]

@@ -56,7 +56,7 @@ const ANSWERS: [string, string, boolean, RegExp][] = [
     'pool',
     'vip',
     true,
-    /^0 of 1 IPv4 addresses in use; only Services that name it get addresses of it; the next free address is \S+$/,
+    /^0 of 1 IPv4 addresses in use; only Services that name the pool get its addresses; the next free address is \S+$/,
   ],
   ['pool', 'vpi', false, /did you mean vip\?$/],
   ['peer', 'tor', false, /^there is no BGPPeer in use with the name "tor", nor any other$/],

@@ -12,7 +12,7 @@ export function promisedRows({ reservations, notes }: ControllerView['promises']
     const { addresses, service, namespaces } = reservation
     const whom = service || (namespaces.length === 0 ? 'nobody' : `namespace ${list(namespaces)}`)
     const holder = textAt(status, 'service')
-    const use = holder === '' ? '' : `; ${holder} has it since ${textAt(status, 'since').replace(/\.\d+/, '')}`
+    const use = holder === '' ? '' : `; ${holder} has had it since ${textAt(status, 'since').replace(/\.\d+/, '')}`
     const what = `reserved for ${whom} by AddressReservation ${name}${use}`
     return { name, addresses, what, refusal: textAt(status, 'message') }
   })
