@@ -5,6 +5,7 @@ import { formatIp, parseIp } from '../lib/ip.ts'
 import type { Endpoint } from '../model/endpoint.ts'
 import type { AnnouncedService } from '../model/service.ts'
 import { comesBefore, winnerOf } from './election.ts'
+import { ALL_NODES, findAround } from './grounds.ts'
 import { planL2, surveyL2 } from './l2.ts'
 import type { Site, World } from './world.ts'
 
@@ -18,30 +19,33 @@ export type Duty = Claim & Readonly<{ owner: string }>
 export function dutiesOf(service: AnnouncedService, endpoints: readonly Endpoint[], site: Site): readonly Duty[] {
   const mayAsk = ({ ip }: Readonly<{ ip: string }>) => isAmongFirstTwo(ip, site)
   if (!service.ingress.some(mayAsk) && !isLoneOwner(service, endpoints, site)) return []
-  const { announcer } = surveyL2(service, endpoints, site.world)
+  const { announcer, grounds } = surveyL2(service, endpoints, site.world)
+  site.restsOn?.(...grounds())
   if (!announcer) return []
   const duties = announcer.claims.map((claim) => ({ ...claim, owner: announcer.node }))
-  return duties.filter((duty) => askerOf(duty, site.world) === site.node)
+  return duties.filter((duty) => askerOf(duty, site) === site.node)
 }
 
 /** Preferences do not count: the second choice of all addresses would have to ask for all of them. */
-function askerOf({ ip, owner }: Duty, world: World): string {
+function askerOf({ ip, owner }: Duty, { world, restsOn }: Site): string {
   const isNear = nearTo(ip, world)
   if (!isNear(owner)) return owner
   const candidates = [...world.speakers].filter((one) => one !== owner && isNear(one) && canAsk(one, world))
-  return winnerOf({ candidates, ads: [], ip }) ?? owner
+  const asker = winnerOf({ candidates, ads: [], ip })
+  restsOn?.(...(asker === null ? [ALL_NODES] : [asker, comesBefore(asker, { ads: [], ip })]))
+  return asker ?? owner
 }
 
 /** Only one of the first two can be the asker, since one of them may be the owner. That takes few hashes in any ring. */
-function isAmongFirstTwo(text: string, { world, node }: Site): boolean {
+function isAmongFirstTwo(text: string, { world, node, restsOn }: Site): boolean {
   const ip = parseIp(text)
   const isNear = ip && world.networks?.around(ip)
   if (!ip || !isNear?.(node)) return false
   const isBefore = comesBefore(node, { ads: [], ip: formatIp(ip) })
-  let before = 0
-  for (const one of world.speakers)
-    if (isNear(one) && canAsk(one, world) && isBefore(one) && ++before === 2) return false
-  return true
+  const isAhead = (one: string) => isNear(one) && canAsk(one, world) && isBefore(one)
+  const ahead = findAround(world.speakers, { seed: text, count: 2 }, isAhead)
+  restsOn?.(...ahead)
+  return ahead.length < 2
 }
 
 /** Whether the node answers for an address outside its networks, for which no other node asks. */

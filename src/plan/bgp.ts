@@ -14,6 +14,7 @@ import { admits, routesFor } from './bgp-routes.ts'
 import { clusterRouteOf, withdrawn } from './clusters.ts'
 import { failsGate, type HeldAddresses, holdingOf } from './eligibility.ts'
 import { gateOf } from './gate.ts'
+import { ALL_NODES } from './grounds.ts'
 import { type Silence, silence } from './silence.ts'
 import type { Site, World } from './world.ts'
 
@@ -114,7 +115,13 @@ function unfit({ world, node }: Site): Silence | null {
 function outdone(
   service: AnnouncedService,
   endpoints: readonly Endpoint[],
-  { world, node, known, holding }: Site & Readonly<{ known: readonly BgpAdvertisement[]; holding: HeldAddresses }>,
+  {
+    world,
+    node,
+    restsOn,
+    known,
+    holding,
+  }: Site & Readonly<{ known: readonly BgpAdvertisement[]; holding: HeldAddresses }>,
 ): Silence | null {
   const { model, speakers, draining = false } = world
   const gate = gateOf(service)
@@ -122,6 +129,7 @@ function outdone(
   const flawsOf = (name: string) => (gate && failsGate(name, gate, world) ? 2 : 0) + (leavingOf(name) ? 1 : 0)
   const flaws = flawsOf(node)
   if (flaws === 0) return null
+  restsOn?.(ALL_NODES)
   const ads = known.filter(({ serviceSelectors }) => matchesAny(serviceSelectors, service.labels))
   const settled = { ...world, draining: false }
   const sessions = model.peers.map((peer) => ({ peer, nodes: nodesWith(peer, model) }))

@@ -21,6 +21,7 @@ import {
   silenced,
   unpluggedOn,
 } from './eligibility.ts'
+import { ALL_NODES, FEW_SPEAKERS, type Ground, type GroundTest } from './grounds.ts'
 import { type Silence, type SilenceReason, silence } from './silence.ts'
 import type { SpreadTicket } from './spread.ts'
 import type { Site, World } from './world.ts'
@@ -29,14 +30,19 @@ import type { Site, World } from './world.ts'
 export type L2Plan = Readonly<{ announce: true; claims: readonly Claim[] }> | (Silence & Readonly<{ ahead?: string }>)
 
 /** What `node` announces for this Service on Layer 2, or why it announces nothing. */
-export function planL2(service: AnnouncedService, endpoints: readonly Endpoint[], { world, node }: Site): L2Plan {
+export function planL2(service: AnnouncedService, endpoints: readonly Endpoint[], site: Site): L2Plan {
+  const { world, node, restsOn } = site
   const contest = openContest(service, endpoints, world)
   if (!contest.ok) return contest.silence
   const mine = contest.ads.filter(({ nodes }) => nodes.has(node))
   if (mine.length === 0) return silence('noMatchingAdvertisement', nobodySelects(node, service, contest))
   const ahead = world.spread ? null : nodeAheadOf(node, contest)
-  if (ahead !== null) return behind(ahead, `node ${ahead} comes before ${node} for ${contest.ip}`, { node, contest })
+  if (ahead !== null) {
+    restsOn?.(ahead)
+    return behind(ahead, `node ${ahead} comes before ${node} for ${contest.ip}`, { node, contest })
+  }
   const owner = winnerOf(ballotOf(contest))
+  restsOn?.(...groundsOf(owner, contest))
   if (owner === null && heirOf(contest) === node)
     return silence('announceFailed', withoutInterface(node, { ...contest, ads: mine }))
   if (owner === null) return silence('notOwner', nobodyCan(contest))
@@ -61,12 +67,14 @@ export type L2Survey = Readonly<{
   /** The node that would answer if any node had the interfaces that the advertisements name. */
   heir: string | null
   reasonOf(node: string): SilenceReason
+  /** What `announcer` rests on. */
+  grounds(): readonly Ground[]
 }>
 
 /** `planL2` for all nodes at once, without messages: the election is held once and not once for each node. */
 export function surveyL2(service: AnnouncedService, endpoints: readonly Endpoint[], world: World): L2Survey {
   const contest = openContest(service, endpoints, world)
-  if (!contest.ok) return { announcer: null, heir: null, reasonOf: () => contest.silence.reason }
+  if (!contest.ok) return { announcer: null, heir: null, reasonOf: () => contest.silence.reason, grounds: () => [] }
   const { ads, ips } = contest
   const node = winnerOf(ballotOf(contest))
   const heir = node === null ? heirOf(contest) : null
@@ -74,6 +82,7 @@ export function surveyL2(service: AnnouncedService, endpoints: readonly Endpoint
   return {
     announcer: node === null ? null : { node, claims: ips.map((ip) => ({ ip, interfaces })) },
     heir,
+    grounds: () => groundsOf(node, contest),
     reasonOf(other) {
       if (other === heir) return 'announceFailed'
       return ads.some(({ nodes }) => nodes.has(other)) ? 'notOwner' : 'noMatchingAdvertisement'
@@ -91,7 +100,10 @@ export function ticketOf(service: AnnouncedService, endpoints: readonly Endpoint
 }
 
 /** A Service that can be announced. Only the choice of the node is open. */
-type Contest = Qualification & Readonly<{ ok: true; key: string; ips: readonly string[]; ip: string; pool: string }>
+type Contest = Qualification &
+  Entry &
+  Readonly<{ ok: true; key: string; ips: readonly string[]; ip: string; pool: string }>
+type Entry = Readonly<{ service: AnnouncedService; endpoints: readonly Endpoint[] }>
 
 /** The part of the decision that is the same on every node. */
 function openContest(service: AnnouncedService, endpoints: readonly Endpoint[], world: World): Contest | Silenced {
@@ -112,11 +124,28 @@ function openContest(service: AnnouncedService, endpoints: readonly Endpoint[], 
   }
   return {
     ok: true,
+    service,
+    endpoints,
     key: service.key,
     ips: [...ips.keys()],
     ip,
     pool: pool.name,
     ...qualify(service, endpoints, { world, ads, holding }),
+  }
+}
+
+/** What the result of a whole election rests on. Whether a waiting node may answer depends on all other nodes. */
+function groundsOf(owner: string | null, { service, endpoints, ads, serving, world }: Contest): readonly Ground[] {
+  if (ads.length === 0) return []
+  if (owner !== null && serving && serving.size <= FEW_SPEAKERS) return [...serving]
+  return owner === null || world.seniority ? [ALL_NODES] : [owner, winsAgainst(owner, { service, endpoints })]
+}
+
+/** Holds the election between the owner and the node that has changed. */
+function winsAgainst(owner: string, { service, endpoints }: Entry): GroundTest {
+  return (node, world) => {
+    if (!world.speakers.has(node)) return false
+    return surveyL2(service, endpoints, { ...world, speakers: new Set([owner, node]) }).announcer?.node !== owner
   }
 }
 

@@ -7,21 +7,28 @@ import { hash } from 'node:crypto'
 import type { Endpoint } from '../model/endpoint.ts'
 import type { AnnouncedService } from '../model/service.ts'
 import { nodesWith, planBgp } from './bgp.ts'
+import { findAround } from './grounds.ts'
 import type { Site, World } from './world.ts'
 
 /**
  * Whether `node`, which announces the Service, reports it: no other node that announces it has a lower SHA-256 of
  * `<node>#<namespace>/<name>`.
  */
-export function reportsBgp(service: AnnouncedService, endpoints: readonly Endpoint[], { world, node }: Site): boolean {
+export function reportsBgp(service: AnnouncedService, endpoints: readonly Endpoint[], site: Site): boolean {
+  const { world, node, restsOn } = site
   const settled = { ...world, draining: false } // another node is not the one that leaves
-  const digestOf = (name: string) => hash('sha256', `${name}#${service.key}`, 'hex')
+  const isBefore = reportsBefore(node, service.key)
+  const reports = (other: string) =>
+    isBefore(other) && peersTold(service, endpoints, { world: settled, node: other, restsOn }) !== 'none'
+  const [ahead] = findAround(candidatesOf(service, endpoints, world), { seed: service.key, count: 1 }, reports)
+  restsOn?.(ahead ?? isBefore)
+  return ahead === undefined
+}
+
+function reportsBefore(node: string, key: string): (other: string) => boolean {
+  const digestOf = (name: string) => hash('sha256', `${name}#${key}`, 'hex')
   const own = digestOf(node)
-  for (const other of candidatesOf(service, endpoints, world)) {
-    const isBefore = other !== node && digestOf(other) < own
-    if (isBefore && peersTold(service, endpoints, { world: settled, node: other }) !== 'none') return false
-  }
-  return true
+  return (other) => digestOf(other) < own
 }
 
 /**
@@ -48,7 +55,7 @@ function candidatesOf(
   { externalTrafficPolicy }: AnnouncedService,
   endpoints: readonly Endpoint[],
   { speakers }: World,
-): Iterable<string> {
+): ReadonlySet<string> {
   if (externalTrafficPolicy === 'Cluster') return speakers
   return new Set(endpoints.flatMap(({ nodeName }) => nodeName ?? [])).intersection(speakers)
 }
@@ -56,8 +63,9 @@ function candidatesOf(
 type Share = 'none' | 'some' | 'all'
 
 /** To how many of the peers with which it can have a session the node announces the Service. */
-function peersTold(service: AnnouncedService, endpoints: readonly Endpoint[], { world, node }: Site): Share {
-  const plan = planBgp(service, endpoints, { world, node })
+function peersTold(service: AnnouncedService, endpoints: readonly Endpoint[], site: Site): Share {
+  const { world, node } = site
+  const plan = planBgp(service, endpoints, site)
   if (!plan.announce) return 'none'
   const names = new Set(plan.routes.map(({ peer }) => peer))
   const peers = world.model.peers.filter((peer) => nodesWith(peer, world.model).has(node))

@@ -15,6 +15,7 @@ import { matchesAny, type Selector } from '../model/selector.ts'
 import type { AnnouncedService } from '../model/service.ts'
 import { type Ballot, comesBefore, rankingOf } from './election.ts'
 import { holdingOf } from './eligibility.ts'
+import { ALL_NODES, findAround } from './grounds.ts'
 import { surveyL2 } from './l2.ts'
 import type { NodeSegment, SegmentNode } from './segment.ts'
 import type { Site, World } from './world.ts'
@@ -41,7 +42,7 @@ const NO_SEARCH: SearchPlan = { searches: [], owners: [] }
 
 /** For each address of the Service, the nodes that `node` asks. An address is left out if `node` has no segment of its family. */
 export function planSearch(service: AnnouncedService, endpoints: readonly Endpoint[], site: SearchSite): SearchPlan {
-  const { world, node } = site
+  const { world, node, restsOn } = site
   const holding = holdingOf(service, world.model)
   if (!holding.ok) return NO_SEARCH
   const { l2, bgp } = advertisementsOf(service, holding.pool.name, world)
@@ -49,9 +50,15 @@ export function planSearch(service: AnnouncedService, endpoints: readonly Endpoi
   const pods = service.externalTrafficPolicy === 'Local' ? nodesOf(endpoints) : null
   const ballot = { ads: l2, ip: holding.ip }
   // The even spread may choose any node, and has each of them hold the whole election anyway.
-  const mayAnswer = () => world.spread !== undefined || isNear(node, pods ?? world.speakers, ballot)
+  const mayAnswer = () => world.spread !== undefined || isNear(site, pods ?? world.speakers, ballot)
   const follows = site.answers || (l2.length > 0 && mayAnswer())
-  const elect = () => (site.answers ? node : surveyL2(service, endpoints, world).announcer?.node)
+  const elect = () => {
+    if (site.answers) return node
+    const { announcer, grounds } = surveyL2(service, endpoints, world)
+    restsOn?.(...grounds())
+    return announcer?.node
+  }
+  if (bgp.length > 0) restsOn?.(ALL_NODES) // any node that leaves may be asked
   const owners = follows ? ownersAfter(site.owners, elect()).filter((name) => pods?.has(name) !== false) : []
   const isBarred = (name: string) => !world.ignoreExcludeLabel && world.model.nodes.get(name)?.excluded === true
   const isSelected = (name: string) => [...l2, ...bgp].some(({ nodes }) => nodes.has(name)) && !isBarred(name)
@@ -70,14 +77,13 @@ export function planSearch(service: AnnouncedService, endpoints: readonly Endpoi
 }
 
 /** Whether `node` may answer soon. Among many nodes, a few hashes mostly say no. */
-function isNear(node: string, rivals: ReadonlySet<string>, ballot: Pick<Ballot, 'ads' | 'ip'>): boolean {
+function isNear({ node, restsOn }: Site, rivals: ReadonlySet<string>, ballot: Pick<Ballot, 'ads' | 'ip'>): boolean {
   if (rivals.size <= FEW) return true
   const isBefore = comesBefore(node, ballot)
-  let ahead = 0
-  for (const other of rivals) {
-    if (ballot.ads.some(({ nodes }) => nodes.has(other)) && isBefore(other) && ++ahead === NEAR) return false
-  }
-  return true
+  const isAhead = (other: string) => ballot.ads.some(({ nodes }) => nodes.has(other)) && isBefore(other)
+  const ahead = findAround(rivals, { seed: ballot.ip, count: NEAR }, isAhead)
+  restsOn?.(...(ahead.length < NEAR ? [isBefore] : ahead))
+  return ahead.length < NEAR
 }
 
 /** Keeps more nodes than are asked, since some of them lose their power. */

@@ -12,6 +12,7 @@ import { join, list } from '../model/wording.ts'
 import { type BgpPlan, planBgp, withoutEndpoints } from './bgp.ts'
 import { clusterRouteOf, withdrawn } from './clusters.ts'
 import { holdingOf } from './eligibility.ts'
+import { ALL_NODES, findAround, type Ground } from './grounds.ts'
 import { type L2Plan, planL2, surveyL2 } from './l2.ts'
 import type { Silence, SilenceReason } from './silence.ts'
 import type { Site, World } from './world.ts'
@@ -127,6 +128,30 @@ export function silenceToTell(
   const heir = surveyL2(service, endpoints, all).announcer?.node
   const missing = heir === undefined ? [...sendersOf(service, endpoints, all)] : [heir]
   return missing.length > 0 ? noSpeaker(service, missing) : why
+}
+
+/** Nodes of each advertisement that `groundsOfSilence` tries. */
+const TRIED = 3
+
+/**
+ * What `tellsOf` and `silenceToTell` rest on together. Nobody tells anything as long as one node could announce the Service
+ * alone. Otherwise each change of the ring may make another speaker the teller.
+ */
+export function groundsOfSilence(service: AnnouncedService, endpoints: readonly Endpoint[], world: World): Ground[] {
+  const holding = holdingOf(service, world.model)
+  if (!holding.ok) return []
+  const places =
+    service.externalTrafficPolicy === 'Local'
+      ? [new Set(endpoints.flatMap(({ nodeName, canServe }) => (canServe ? (nodeName ?? []) : [])))]
+      : advertisementsOf(holding.pool.name, world.model).map(({ nodes }) => nodes)
+  const search = { seed: holding.ip, count: TRIED }
+  const tried = places.flatMap((nodes) => findAround(nodes, search, (node) => world.speakers.has(node)))
+  const announcesAlone = (node: string) => {
+    const alone = { ...world, draining: false, speakers: new Set([node]) }
+    return surveyL2(service, endpoints, alone).announcer ?? planBgp(service, endpoints, { world: alone, node }).announce
+  }
+  const found = needsPermit(service) ? undefined : tried.find(announcesAlone)
+  return found !== undefined ? [found] : whyUnadvertised(service, world) ? [] : [ALL_NODES]
 }
 
 /** The nodes that send routes of the Service by their plans. */

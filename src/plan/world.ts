@@ -2,6 +2,7 @@
 
 import type { Model } from '../model/model.ts'
 import type { GateKey, MixedGates } from './gate.ts'
+import type { Ground } from './grounds.ts'
 import type { NodeNetworks } from './networks.ts'
 import type { EvenSpread } from './spread.ts'
 
@@ -54,5 +55,5 @@ export type World = Readonly<{
   draining?: boolean
 }>
 
-/** The world as one node sees it: a plan says what `node` does. */
-export type Site = Readonly<{ world: World; node: string }>
+/** The world as one node sees it: a plan says what `node` does. `restsOn` is told what the answer rests on. */
+export type Site = Readonly<{ world: World; node: string; restsOn?: ((...grounds: Ground[]) => void) | undefined }>

@@ -37,9 +37,12 @@ export class Decisions {
     return this.#said
   }
 
-  /** Services that this node leaves to one of these nodes. They include all that it takes over if one of them dies. */
-  *leftTo(nodes: ReadonlySet<string>): Generator<string> {
-    for (const [key, { ahead }] of this.#said) if (ahead !== undefined && nodes.has(ahead)) yield key
+  /**
+   * Services that this node leaves to one of these nodes. They include all that it takes over if one of them dies. `among`:
+   * the Services to look at; null: all.
+   */
+  *leftTo(nodes: ReadonlySet<string>, among: readonly string[] | null): Generator<string> {
+    for (const key of among ?? this.#said.keys()) if (nodes.has(this.#said.get(key)?.ahead ?? '')) yield key
   }
 
   /** Services that this node announces. */

@@ -8,13 +8,13 @@ import type { Model } from '../../model/model.ts'
 import { type BgpPlan, planBgp } from '../../plan/bgp.ts'
 import { type L2Plan, planL2, ticketOf } from '../../plan/l2.ts'
 import { EvenSpread } from '../../plan/spread.ts'
-import type { World } from '../../plan/world.ts'
+import type { Site, World } from '../../plan/world.ts'
 import type { Catalog, Known } from './catalog.ts'
 
 /** `bgp` is null if nothing asks for announcements by BGP. */
 export type Plans = Readonly<{ l2: L2Plan; bgp: BgpPlan | null }>
 
-type PlannerOptions = Readonly<{ node: string; speaksBgp: boolean; log: Log }>
+type PlannerOptions = Readonly<{ speaksBgp: boolean; log: Log }>
 
 export class Planner {
   readonly #options: PlannerOptions
@@ -47,16 +47,17 @@ export class Planner {
   }
 
   /** What this node announces for the Service. */
-  plan(known: Known, world: World): Plans {
+  plan(known: Known, site: Site): Plans {
+    const { world, node } = site
     const { key } = known.service
-    const plans = this.#plansIn(world, known)
+    const plans = this.#plansIn(site, known)
     const { l2 } = plans
     const before = this.#announcedBy.get(key)
     if (before && !l2.announce && l2.reason === 'ipNotAllowed') {
       // Pools and advertisements as they were; Nodes, live speakers and draining as they are now.
       const { nodes, peers } = world.model
-      const spread = world.spread && this.#answered.has(key) ? { ownerOf: () => this.#options.node } : world.spread
-      const former = this.#plansIn({ ...world, spread, model: { ...before, nodes, peers } }, known)
+      const spread = world.spread && this.#answered.has(key) ? { ownerOf: () => node } : world.spread
+      const former = this.#plansIn({ ...site, world: { ...world, spread, model: { ...before, nodes, peers } } }, known)
       if (announces(former)) {
         this.#options.log.warn(`${l2.message}; until then it stays announced`, { service: key, code: l2.reason })
         return former
@@ -75,9 +76,8 @@ export class Planner {
     this.#answered.delete(key)
   }
 
-  #plansIn(world: World, { service, endpoints }: Known): Plans {
-    const site = { world, node: this.#options.node }
-    const isRouted = this.#options.speaksBgp && world.model.bgpByPool.size > 0
+  #plansIn(site: Site, { service, endpoints }: Known): Plans {
+    const isRouted = this.#options.speaksBgp && site.world.model.bgpByPool.size > 0
     return { l2: planL2(service, endpoints, site), bgp: isRouted ? planBgp(service, endpoints, site) : null }
   }
 }

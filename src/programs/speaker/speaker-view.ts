@@ -6,11 +6,12 @@ import type { Responder } from '../../l2/responder.ts'
 import type { Duty } from '../../plan/asker.ts'
 import { electL2 } from '../../plan/l2.ts'
 import type { reportsBgp } from '../../plan/reporter.ts'
-import { silenceToTell, type Teller, tellsOf } from '../../plan/unannounced.ts'
+import { groundsOfSilence, silenceToTell, type Teller, tellsOf } from '../../plan/unannounced.ts'
 import type { Site, World } from '../../plan/world.ts'
 import type { Configuration } from '../daemon/configuration.ts'
 import type { Catalog } from './catalog.ts'
 import type { Protocol, Words } from './decisions.ts'
+import type { Footing } from './footing.ts'
 import type { ConflictReadings } from './layer2/conflicts.ts'
 
 type Leader = Readonly<{ ip: string; service: string; leader: string | null }>
@@ -54,19 +55,20 @@ export function* leadersIn(world: World | null, catalog: Catalog): Generator<Lea
 
 type Question<Answer> = (...of: Parameters<typeof reportsBgp>) => Answer
 
-/** The answer for the Service with this key; null if it is not known here. */
+/** The answer for the Service with this key; null if it is not known here. The Service is planned again when the answer may change. */
 export function ask<Answer>(
   key: string,
   question: Question<Answer>,
-  { world, node, catalog }: Readonly<{ world: World | null; node: string; catalog: Catalog }>,
+  { world, footing, catalog }: Readonly<{ world: World | null; footing: Footing; catalog: Catalog }>,
 ): Answer | null {
   const known = catalog.get(key)
-  return known && world ? question(known.service, known.endpoints, { world, node }) : null
+  return known && world ? question(known.service, known.endpoints, footing.siteOf(key, world)) : null
 }
 
 /** The question of `SpeakerView.whySilent`. */
 export function silenceWith(links: Omit<Teller, keyof Site>): Question<string | null> {
   return (service, endpoints, site) => {
+    site.restsOn?.(...groundsOfSilence(service, endpoints, site.world))
     const why = tellsOf(service.key, site) ? silenceToTell(service, endpoints, { ...site, ...links }) : null
     return why && silenceText(withCure(why), service)
   }

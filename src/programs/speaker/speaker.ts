@@ -29,12 +29,13 @@ import { Catalog, type Known } from './catalog.ts'
 import type { Finder } from './connections/finder.ts'
 import { Decisions, PROTOCOLS, type Protocol } from './decisions.ts'
 import { DrainReport } from './drain-report.ts'
+import { Footing } from './footing.ts'
 import { type ConflictReadings, NO_CONFLICTS } from './layer2/conflicts.ts'
 import type { Permits } from './permits.ts'
 import type { Planned, SpeakerObserver } from './planned.ts'
 import { Planner, type Plans } from './planner.ts'
 import type { Membership } from './ring/membership.ts'
-import { type RingView, weakenedSince } from './ring/ring-view.ts'
+import { changedSince, type RingView } from './ring/ring-view.ts'
 import type { Routing } from './routers/routing.ts'
 import { ask, leadersIn, type SpeakerView, silenceWith } from './speaker-view.ts'
 
@@ -83,6 +84,7 @@ export class Speaker {
   readonly #decisions: Readonly<Record<Protocol, Decisions>>
   readonly #drainReport: DrainReport
   readonly #planner: Planner
+  readonly #footing: Footing
   #world: World | null = null
   #sourceProblems: readonly Problem[] = []
   #inbox: ObjectEvent[] = []
@@ -110,6 +112,7 @@ export class Speaker {
     this.#configuration = new Configuration(namespace, routing && { listens: routing.listens })
     this.#catalog = new Catalog(options)
     this.#planner = new Planner({ ...options, speaksBgp: routing !== undefined })
+    this.#footing = new Footing(options.node)
     this.#decisions = { layer2: new Decisions(options, 'layer2'), bgp: new Decisions(options, 'bgp') }
     this.#drainReport = new DrainReport(options, this.#decisions)
     this.#problemLog = new ProblemLog(options.log, (problem) => options.source.locate(problem))
@@ -219,7 +222,7 @@ export class Speaker {
   /** The current state, for metrics and documents. */
   get view(): SpeakerView {
     const { node } = this.#options
-    const around = () => ({ world: this.#world, node, catalog: this.#catalog })
+    const around = () => ({ world: this.#world, footing: this.#footing, catalog: this.#catalog })
     return {
       node,
       errors: () => this.#problemLog.errors,
@@ -327,18 +330,19 @@ export class Speaker {
 
   /** Runs when the members, their metadata, or the draining of this node have changed. */
   #refreshWorld(): void {
-    const [before, wasStale] = [this.#members, this.#worldStale]
+    const [members, before, wasStale] = [this.#members, this.#world, this.#worldStale]
     this.#membersStale = false
     this.#worldStale = false
     const { model } = this.#configuration
     if (!model) return
     this.#world = this.#worldOf(model)
-    for (const key of this.#options.membership?.takeRechecked() ?? []) this.#dirty.add(key)
-    if (!wasStale && this.#members?.fingerprint === before?.fingerprint) return
+    const { nodes, rules } = changedSince(members, this.#members)
+    const touched =
+      before && this.#world && !wasStale && !rules ? this.#footing.touched(nodes, before, this.#world) : null
     // First the Services for which nobody may answer now.
-    const gone = before && this.#members && weakenedSince(before, this.#members)
-    for (const key of gone?.size ? this.#decisions.layer2.leftTo(gone) : []) this.#dirty.add(key)
-    for (const key of this.#catalog.keys()) this.#dirty.add(key)
+    const first = this.#decisions.layer2.leftTo(nodes, touched)
+    const rechecked = this.#options.membership?.takeRechecked() ?? []
+    for (const keys of [first, rechecked, touched ?? this.#catalog.keys()]) for (const key of keys) this.#dirty.add(key)
   }
 
   #worldOf(model: Model): World | null {
@@ -362,6 +366,7 @@ export class Speaker {
     const responder = membership?.claims ?? this.#options.responder
     const known = this.#catalog.get(key)
     this.#options.permits?.follow(key, known?.service.annotations[FLEET_PERMITS])
+    this.#footing.forget(key)
     if (!known) {
       responder.set(key, [])
       routing?.set(key, [])
@@ -371,8 +376,9 @@ export class Speaker {
       this.#tell({ key, uid: '', l2: null, bgp: null, gate: null })
       return
     }
-    const { l2, bgp } = this.#planner.plan(known, world)
-    finder?.planned(known, { l2, bgp }, world)
+    const site = this.#footing.siteOf(key, world)
+    const { l2, bgp } = this.#planner.plan(known, site)
+    finder?.planned(known, { l2, bgp }, site)
     if (finder?.isReady === false) return
     responder.set(key, l2.announce ? l2.claims : [])
     routing?.set(key, bgp?.announce ? bgp.routes : [])

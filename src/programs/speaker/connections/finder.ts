@@ -10,7 +10,7 @@ import type { Model } from '../../../model/model.ts'
 import { keptPorts } from '../../../model/service.ts'
 import { planSearch } from '../../../plan/search.ts'
 import { NodeSegment } from '../../../plan/segment.ts'
-import type { World } from '../../../plan/world.ts'
+import type { Site, World } from '../../../plan/world.ts'
 import type { Known } from '../catalog.ts'
 import type { Plans } from '../planner.ts'
 import type { Presence } from './presence.ts'
@@ -80,12 +80,12 @@ export class Finder {
   }
 
   /** Takes the plans of a Service. */
-  planned({ service, endpoints }: Known, { l2, bgp }: Plans, world: World): void {
+  planned({ service, endpoints }: Known, { l2, bgp }: Plans, { world, restsOn }: Omit<Site, 'node'>): void {
     const { node, finds, rules } = this.#options
     const rejects = bgp?.announce ? service.ingress.flatMap(({ ip }) => parseIp(ip) ?? []) : []
     const ports = finds ? keptPorts(service.ports) : []
     if (ports.length === 0) return rules.set(service.key, { finds: [], rejects })
-    const site = { world, node, segments: this.#segmentsIn(world), answers: l2.announce }
+    const site = { world, node, restsOn, segments: this.#segmentsIn(world), answers: l2.announce }
     const { searches, owners } = planSearch(service, endpoints, {
       ...site,
       owners: this.#owners.get(service.key) ?? [],

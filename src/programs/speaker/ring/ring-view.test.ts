@@ -97,8 +97,7 @@ test('a node that passes a check has its first session: those that fail it are p
   const isHeard = (unheard: boolean) => {
     const well = passing('a', '80/', '81/')
     const members = [{ ...well, metadata: well.metadata && { ...well.metadata, unheard } }, failing('b', '80/')]
-    const { fingerprint } = ringView(members, tally)
-    return { fingerprint, changed: tally.takeChanged() }
+    return { fingerprint: ringView(members, tally).fingerprints, changed: tally.takeChanged() }
   }
   const { fingerprint } = isHeard(true)
   assert.deepEqual(isHeard(false), { fingerprint, changed: ['80/'] })
@@ -106,7 +105,7 @@ test('a node that passes a check has its first session: those that fail it are p
   assert.deepEqual(isHeard(true), { fingerprint, changed: ['80/'] })
 })
 
-const of = (...members: RingMember[]) => viewOf(members).fingerprint
+const of = (...members: RingMember[]) => JSON.stringify([...viewOf(members).fingerprints])
 
 test('the fingerprint tells what decides for all Services, and nothing else', () => {
   const base = of(passing('a', '80/'), member('b'))

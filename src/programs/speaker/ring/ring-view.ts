@@ -22,40 +22,34 @@ export type RingView = Required<Pick<World, 'speakers' | 'interfaces' | 'unplugg
     seniority: World['seniority']
     /** All members run with --l2-even-spread. */
     spreads: boolean
-    /** By node, a text that changes when its interfaces or networks do. */
-    links: ReadonlyMap<string, string>
     /** Has the current answer for any gate, since a Service may ask for one that is new on this node. */
     failing: NonNullable<World['failing']>
     /**
-     * Equal if everything above is equal, except `failing`, and `unheard` while no node is drained. The tally reports what
-     * these change.
+     * By speaker, a text that changes with all of the above, except `failing`, and `unheard` while no node is drained. The
+     * tally reports what these change.
      */
-    fingerprint: string
+    fingerprints: ReadonlyMap<string, string>
   }>
 
 /** The view of these members, this node included. `tally` gets what they tell about gates. */
 export function ringView(members: readonly RingMember[], tally: GateTally): RingView {
   const ordered = members.toSorted((a, b) => (a.name < b.name ? -1 : 1))
-  const there = ordered.filter(({ metadata }) => metadata === null || metadata.announces)
-  const speakers = new Set(there.map(({ name }) => name))
-  const who = (has: (member: RingMember) => unknown) => new Set(there.filter(has).map(({ name }) => name))
-  const unaware = who(({ metadata }) => !metadata)
-  const whoSay = (what: 'mute' | 'drained' | 'unheard') => who(({ metadata }) => metadata?.[what])
-  const [mute, drained] = [whoSay('mute'), whoSay('drained')]
-  // A drained node has ended its sessions itself, and begins them again if it has to.
-  const unheard = whoSay('unheard').difference(drained)
-  const gates = new Map<string, Metadata['gates']>()
-  for (const { name, metadata } of there) if (metadata?.gates.size) gates.set(name, metadata.gates)
-  // A speaker that still starts counts, too: it answers before it says so.
-  const hasOlderSpeaker = members.some(({ metadata }) => !metadata?.networks)
-  const told = linksOf(there)
+  const { gates, networks, ...told } = toldBy(ordered.filter(({ metadata }) => metadata === null || metadata.announces))
+  const { fingerprints, drained, unheard } = told
   tally.update(gates, { beginner: members.find(({ begins }) => begins)?.name ?? null, unheard })
   // Sessions may come and go. To all Services they only matter while a node is drained; the tally knows the others.
-  const sets = [speakers, mute, drained, unaware, drained.size > 0 ? unheard : []]
-  const calm = calmOf(ordered)
-  const rules = [hasOlderSpeaker, calm.spreads, [...(calm.seniority ?? [])]]
-  const fingerprint = JSON.stringify([...sets.map((names) => [...names]), [...told.links.values()], rules])
-  return { speakers, ...told, ...calm, hasOlderSpeaker, mute, drained, unaware, unheard, failing: tally, fingerprint }
+  for (const name of drained.size > 0 ? unheard : []) fingerprints.set(name, `${fingerprints.get(name)} unheard`)
+  // A speaker that still starts counts, too: it answers before it says so.
+  const hasOlderSpeaker = members.some(({ metadata }) => !metadata?.networks)
+  const speakers = new Set(fingerprints.keys())
+  return {
+    speakers,
+    ...told,
+    ...calmOf(ordered),
+    networks: new NodeNetworks(networks),
+    hasOlderSpeaker,
+    failing: tally,
+  }
 }
 
 /** All speakers must elect the same node, so each of these rules counts only while every member says that it has it. */
@@ -69,37 +63,64 @@ function calmOf(members: readonly RingMember[]): Pick<RingView, 'seniority' | 's
   return { seniority, spreads }
 }
 
-/** The speakers that have gone since the earlier view, or whose interfaces have changed. */
-export function weakenedSince(before: RingView, now: RingView): ReadonlySet<string> {
-  const isSame = (name: string) => now.speakers.has(name) && now.links.get(name) === before.links.get(name)
-  return new Set(before.speakers.values().filter((name) => !isSame(name)))
+/** `nodes`: the speakers that have come, gone or changed. `rules`: the election has other rules, or a view is missing. */
+export type RingChange = Readonly<{ nodes: ReadonlySet<string>; rules: boolean }>
+
+/** What differs between two views. */
+export function changedSince(before: RingView | null, now: RingView | null): RingChange {
+  if (!before || !now) return { nodes: new Set(), rules: before !== now }
+  const nodes = before.speakers.difference(now.speakers)
+  now.fingerprints.forEach((text, name) => void (text === before.fingerprints.get(name) || nodes.add(name)))
+  const rulesOf = ({ hasOlderSpeaker, spreads, seniority }: RingView) => [hasOlderSpeaker, spreads, !seniority].join()
+  return { nodes, rules: rulesOf(before) !== rulesOf(now) }
 }
 
-/** What these members tell about their interfaces. */
-function linksOf(members: readonly RingMember[]): Pick<RingView, 'interfaces' | 'unplugged' | 'networks' | 'links'> {
-  const interfaces = new Map<string, Pick<ReadonlySet<string>, 'has'>>()
-  const unplugged = new Map<string, ReadonlySet<string>>()
-  const networks = new Map<string, readonly Cidr[]>()
-  const links = new Map<string, string>()
-  for (const { name, metadata } of members) {
-    if (!metadata) continue
-    const { lacking } = metadata
-    if (lacking.size > 0) interfaces.set(name, { has: (each) => !lacking.has(each) })
-    if (metadata.unplugged.size > 0) unplugged.set(name, metadata.unplugged)
-    if (metadata.networks) networks.set(name, metadata.networks)
-    links.set(name, linksText(metadata))
+/** What these members tell, by their names. */
+function toldBy(members: readonly RingMember[]) {
+  const told = {
+    fingerprints: new Map<string, string>(),
+    interfaces: new Map<string, Pick<ReadonlySet<string>, 'has'>>(),
+    unplugged: new Map<string, ReadonlySet<string>>(),
+    networks: new Map<string, readonly Cidr[]>(),
+    gates: new Map<string, Metadata['gates']>(),
+    unaware: new Set<string>(),
+    mute: new Set<string>(),
+    drained: new Set<string>(),
+    unheard: new Set<string>(),
   }
-  return { interfaces, unplugged, networks: new NodeNetworks(networks), links }
+  for (const { name, metadata } of members) {
+    told.fingerprints.set(name, metadata ? fingerprintOf(metadata) : '')
+    if (!metadata) {
+      told.unaware.add(name)
+      continue
+    }
+    const { lacking, unplugged, networks, gates } = metadata
+    if (lacking.size > 0) told.interfaces.set(name, lackingOnly(lacking))
+    if (unplugged.size > 0) told.unplugged.set(name, unplugged)
+    if (networks) told.networks.set(name, networks)
+    if (gates.size > 0) told.gates.set(name, gates)
+    if (metadata.mute) told.mute.add(name)
+    // A drained node has ended its sessions itself, and begins them again if it has to.
+    if (metadata.drained) told.drained.add(name)
+    else if (metadata.unheard) told.unheard.add(name)
+  }
+  return told
+}
+
+function lackingOnly(lacking: ReadonlySet<string>): Pick<ReadonlySet<string>, 'has'> {
+  return { has: (name) => !lacking.has(name) }
 }
 
 /** By metadata, since each change of one member is followed by a look at all of them. */
 const texts = new WeakMap<Metadata, string>()
 
-function linksText(metadata: Metadata): string {
+function fingerprintOf(metadata: Metadata): string {
   const known = texts.get(metadata)
   if (known !== undefined) return known
-  const prefixes = metadata.networks?.map(({ first, prefixBits }) => `${first}/${prefixBits}`) ?? []
-  const text = [metadata.lacking, metadata.unplugged, prefixes].map((some) => [...some].toSorted().join()).join(' ')
+  const { lacking, unplugged, networks, mute, drained, seniority } = metadata
+  const prefixes = networks?.map(({ first, prefixBits }) => `${first}/${prefixBits}`) ?? []
+  const lists = [lacking, unplugged, prefixes].map((some) => [...some].toSorted())
+  const text = JSON.stringify([lists, mute, drained, seniority])
   texts.set(metadata, text)
   return text
 }

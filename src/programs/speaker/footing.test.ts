@@ -1,0 +1,157 @@
+// SPDX-License-Identifier: Apache-2.0
+/** A speaker that asks again only about the Services that a change touches has the answers of one that asks about all. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import * as fc from 'fast-check'
+import { bgpAd, l2Ad, node, peer, ready, type Sketch, service, world } from '../../../test/plan/sample-world.ts'
+import { parseCidr } from '../../lib/prefix.ts'
+import { dutiesOf } from '../../plan/asker.ts'
+import { planBgp } from '../../plan/bgp.ts'
+import { planL2 } from '../../plan/l2.ts'
+import { reportsBgp } from '../../plan/reporter.ts'
+import { planSearch } from '../../plan/search.ts'
+import { NodeSegment } from '../../plan/segment.ts'
+import type { Site, World } from '../../plan/world.ts'
+import type { Known } from './catalog.ts'
+import { Footing } from './footing.ts'
+import { GateTally } from './ring/gate-tally.ts'
+import { decodeMetadata, type Metadata } from './ring/ring-metadata.ts'
+import { changedSince, type RingMember, ringView } from './ring/ring-view.ts'
+import { silenceWith } from './speaker-view.ts'
+
+const NETWORK = parseCidr('10.0.0.0/16') ?? assert.fail()
+const BARE = decodeMetadata(Uint8Array.of(0x4d, 0x62, 1)) ?? assert.fail()
+const PLAIN: Metadata = { ...BARE, announces: true, networks: [NETWORK] }
+const namesUpTo = (length: number) => Array.from({ length }, (_, at) => `n${at}`)
+
+/** Each question that a part of the speaker asks after a plan. Each has its own footing, so none hides a gap of another. */
+const QUESTIONS: Readonly<Record<string, (known: Known, site: Site) => unknown>> = {
+  layer2({ service: asked, endpoints }, site) {
+    const plan = planL2(asked, endpoints, site)
+    return plan.announce ? plan : plan.reason
+  },
+  bgp: ({ service: asked, endpoints }, site) => planBgp(asked, endpoints, site),
+  duties: ({ service: asked, endpoints }, site) => dutiesOf(asked, endpoints, site),
+  reports: ({ service: asked, endpoints }, site) => reportsBgp(asked, endpoints, site),
+  silence: ({ service: asked, endpoints }, site) =>
+    silenceWith({ interfaces: new Set(), cards: [] })(asked, endpoints, site),
+  search({ service: asked, endpoints }, site) {
+    const [answers, segment] = [planL2(asked, endpoints, site).announce, segmentIn(site.world)]
+    return planSearch(asked, endpoints, { ...site, answers, owners: [], segments: { ipv4: segment, ipv6: segment } })
+  },
+}
+
+const segments = new WeakMap<World, NodeSegment>()
+
+function segmentIn(given: World): NodeSegment {
+  const all = () => [...given.model.nodes.keys()].map((name, at) => ({ name, address: ipOf(at), asksOn: true }))
+  const segment = segments.get(given) ?? new NodeSegment(all(), (name) => !given.speakers.has(name))
+  segments.set(given, segment)
+  return segment
+}
+
+function ipOf(last: number) {
+  return { family: 'ipv4', bits: BigInt(0xc0a8_0001 + last) } as const
+}
+
+/** Plain ones, with a health check, and with Pods on few or many nodes or on none. */
+function servicesAmong(names: readonly string[], count: number): Known[] {
+  return Array.from({ length: count }, (_, at) => {
+    const pods = [null, null, null, names.slice(at % 7, (at % 7) + 2), names.slice(2), []][at % 6]
+    const annotations = at % 6 === 1 ? { 'metallb.io/healthCheckNodePort': '8080' } : {}
+    const fields = { key: `default/web-${at}`, ips: [`10.0.${at >> 8}.${at & 255}`], annotations }
+    const asked = service({ ...fields, externalTrafficPolicy: pods ? 'Local' : 'Cluster' })
+    return { service: asked, uid: '', endpoints: (pods ?? ['n0']).map(ready) }
+  })
+}
+
+/** The speaker of n0 with one question, which follows the ring as speaker.ts does. */
+function follower(question: (known: Known, site: Site) => unknown, services: readonly Known[], sketch: Sketch) {
+  const [footing, tally, answers] = [new Footing('n0'), new GateTally(), new Map<string, unknown>()]
+  const fixed = world(sketch)
+  let before: Readonly<{ view: ReturnType<typeof ringView>; world: World }> | null = null
+  return (members: readonly RingMember[]) => {
+    const view = ringView(members, tally)
+    const now = { ...fixed, ...view }
+    const { nodes, rules } = changedSince(before?.view ?? null, view)
+    const touched = before && !rules ? footing.touched(nodes, before.world, now) : null
+    const isRechecked = tally.takeChanged().length > 0
+    before = { view, world: now }
+    const due = services.filter(({ service: { key, annotations } }) => {
+      return !touched || touched.includes(key) || (isRechecked && Object.keys(annotations).length > 0)
+    })
+    for (const known of due) {
+      footing.forget(known.service.key)
+      answers.set(known.service.key, question(known, footing.siteOf(known.service.key, now)))
+    }
+    const fresh = () => services.map((known) => question(known, { world: now, node: 'n0' }))
+    return { asked: due.length, answers: [...answers.values()], fresh }
+  }
+}
+
+const CHANGES = {
+  plain: {},
+  starting: { announces: false },
+  drained: { drained: true },
+  mute: { mute: true },
+  unheard: { unheard: true },
+  far: { networks: [] },
+  lacking: { lacking: new Set(['eth1']) },
+  failing: { gates: new Map([['8080/', 'failing']]) },
+  passing: { gates: new Map([['8080/', 'passing']]) },
+  waits: { seniority: { turn: 3, waits: true } },
+  early: { seniority: { turn: 0, waits: false } },
+} as const satisfies Record<string, Partial<Metadata>>
+const STATES = [...Object.entries(CHANGES), ['dead'], ['dead'], ['plain', {}], ['plain', {}], ['metallb']] as const
+
+/** Steps change one of the first nodes, so that they often meet the same one. All others are as `rest` says. */
+function histories(names: readonly string[]) {
+  const change = fc.tuple(fc.constantFrom(...names.slice(0, 9)), fc.constantFrom(...STATES))
+  return fc.record({
+    steps: fc.array(fc.array(change, { minLength: 1, maxLength: 2 }), { minLength: 8, maxLength: 8 }),
+    rest: fc.constantFrom<Partial<Metadata>>({}, {}, CHANGES.far, CHANGES.mute, CHANGES.drained, CHANGES.waits),
+    hasFailback: fc.constantFrom(false, false, true),
+    preferred: fc.subarray(names.slice(0, 4)),
+    selected: fc.constantFrom(names, names, names.slice(1, 4)),
+    protocol: fc.constantFrom('l2', 'l2', 'bgp'),
+  })
+}
+
+for (const [name, question] of Object.entries(QUESTIONS)) {
+  test(`${name}: after any changes of the ring, the answers that were kept are those of a new speaker`, () => {
+    // The search has its short cut above 64 nodes.
+    const names = namesUpTo(name === 'search' ? 76 : 26)
+    const services = servicesAmong(names, 30)
+    const property = fc.property(histories(names), ({ steps, rest, hasFailback, preferred, selected, protocol }) => {
+      const scores = new Map(preferred.map((one) => [one, 1]))
+      const isRouted = protocol === 'bgp' || name === 'bgp' || name === 'reports'
+      const routed = { bgp: [bgpAd(selected)], peers: [peer('router', names)] }
+      const ads = isRouted ? routed : { l2: [l2Ad(selected, { scores, interfaces: ['eth1'] })] }
+      const follow = follower(question, services, { nodes: names.map((one) => node(one)), ...ads })
+      const usual = { ...PLAIN, ...(hasFailback && { seniority: { turn: 4, waits: false } }) }
+      const members = new Map<string, Metadata | null>(names.map((one, at) => [one, { ...usual, ...(at > 8 && rest) }]))
+      for (const step of [[], ...steps]) {
+        for (const [one, [state, fields]] of step) {
+          if (one === 'n0' && (!fields || state === 'starting')) continue
+          if (state === 'dead') members.delete(one)
+          else members.set(one, fields ? { ...usual, ...fields } : null)
+        }
+        const { answers, fresh } = follow([...members].map(([one, metadata]) => ({ name: one, metadata })))
+        assert.deepEqual(answers, fresh())
+      }
+    })
+    fc.assert(property, { numRuns: Number(process.env['RUNS'] ?? (name === 'search' ? 5 : 12)) })
+  })
+
+  test(`${name}: a speaker among 200 that goes and comes touches few Services`, () => {
+    const names = namesUpTo(200)
+    const services = servicesAmong(names, 300).filter(({ endpoints }) => endpoints.length === 1)
+    const isRouted = name === 'bgp' || name === 'reports'
+    const ads = isRouted ? { bgp: [bgpAd(names)], peers: [peer('router', names)] } : { l2: [l2Ad(names)] }
+    const follow = follower(question, services, { nodes: names.map((one) => node(one)), ...ads })
+    const all = names.map((one) => ({ name: one, metadata: PLAIN }))
+    const [first, ...later] = [all, all.toSpliced(1, 1), all].map((members) => follow(members).asked)
+    assert.equal(first, services.length)
+    for (const asked of later) assert.ok(asked < services.length / 8, `${asked} Services`)
+  })
+}
