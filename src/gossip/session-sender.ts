@@ -39,6 +39,8 @@ export class Sender {
   readonly #roomBytes: number
   readonly #uncompressed: Envelope
   readonly #urgent = new Map<string, { bytes: Uint8Array; repeats: number }>()
+  /** The last datagram. A round of gossip mostly tells all its members the same, and sealing costs more than sending. */
+  #last: Readonly<{ messages: readonly Uint8Array[]; crc: boolean; sealed: Uint8Array }> | undefined
   #allowance = BURST_PACKETS
   #allowanceAtMs = 0
 
@@ -132,9 +134,16 @@ export class Sender {
   #packet(to: Member, messages: readonly Uint8Array[]): void {
     if (this.#options.isHidden?.()) return
     this.sent++
-    const crc = protocolMax(to) >= CRC_PROTOCOL
-    const { datagrams, envelope } = this.#options
+    this.#options.datagrams.send(socketOf(to), this.#seal(messages, protocolMax(to) >= CRC_PROTOCOL))
+  }
+
+  #seal(messages: readonly Uint8Array[], crc: boolean): Uint8Array {
+    const last = this.#last
+    const isSame = last?.messages.length === messages.length && last.messages.every((one, at) => one === messages[at])
+    if (isSame && last.crc === crc) return last.sealed
     const isShort = messages.reduce((sum, { length }) => sum + length, 0) < LEAST_COMPRESSED_BYTES
-    datagrams.send(socketOf(to), sealPacket(messages, isShort ? this.#uncompressed : envelope, { crc }))
+    const sealed = sealPacket(messages, isShort ? this.#uncompressed : this.#options.envelope, { crc })
+    this.#last = { messages, crc, sealed }
+    return sealed
   }
 }

@@ -5,6 +5,7 @@
  */
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { run } from '../../lab/command.ts'
 import { monotonicMs } from '../../lab/failover-record.ts'
 import { FailoverScene } from '../../lab/failover-scene.ts'
 import { sandboxDirectory, settleIn } from '../../lab/sandbox.ts'
@@ -27,6 +28,11 @@ assert(directory, 'this is run in a sandbox')
 await settleIn()
 const nodes = Array.from({ length: Math.max(...sizes) }, (_, at) => `node-${at + 1}`)
 const scene = await FailoverScene.build({ directory, nodes, preferred: OWNER, launcher: [launcher] })
+// All namespaces share one table of 1,024 learnt neighbours, and 34 nodes need 1,122. Permanent ones do not count.
+const neighbours = nodes.map(
+  (node) => `neighbour add ${scene.host(node).plan.address} lladdr ${scene.macOf(node)} dev eth0`,
+)
+for (const node of nodes) await run(['ip', '-n', node, '-batch', '-'], neighbours.join('\n'))
 const prober = new Prober(scene.host('client'), scene.addresses.slice(0, 1), 10_000)
 await prober.ready()
 const running = new Set<string>()

@@ -8,7 +8,7 @@ import { parseCidr } from '../../src/lib/prefix.ts'
 import { GateTally } from '../../src/programs/speaker/ring/gate-tally.ts'
 import type { Membership } from '../../src/programs/speaker/ring/membership.ts'
 import { decodeMetadata, type Metadata } from '../../src/programs/speaker/ring/ring-metadata.ts'
-import { type RingMember, ringView } from '../../src/programs/speaker/ring/ring-view.ts'
+import { type RingMember, Roster } from '../../src/programs/speaker/ring/ring-view.ts'
 import { Speaker } from '../../src/programs/speaker/speaker.ts'
 import { SimReflex } from '../sim/neighbor-reflex.ts'
 import { linkOf, nameOf, SpeakerCluster } from '../sim/speaker-node-cluster.ts'
@@ -22,14 +22,15 @@ export class ManyMembers {
   readonly put: (object: KubeObject) => void
   readonly #all: readonly RingMember[]
   readonly #listeners: (() => void)[] = []
-  #live: readonly RingMember[]
+  readonly #roster = new Roster()
+  #dead: RingMember | undefined
 
   constructor({ members, services, isChecked }: Crowd) {
     const annotationsOf = () => (isChecked ? { 'metallb.io/healthCheckNodePort': '8080' } : {})
     const { api } = new SpeakerCluster({ nodes: members, services, annotationsOf })
     this.put = (object) => api.put(object)
     this.#all = Array.from({ length: members }, (_, at) => ({ name: nameOf(at), metadata: metadataOf(at % 10 !== 9) }))
-    this.#live = this.#all
+    for (const member of this.#all) this.#roster.set(member)
     const log = createLog('error', () => {})
     const links = new SimLinks([linkOf(0, 'eth0', 0)])
     const responder = new Responder({ reflex: new SimReflex(), links, clock, log, excludeInterfaces: [] })
@@ -40,7 +41,9 @@ export class ManyMembers {
 
   /** All members live but this one; null: all live. Resolves when the speaker has planned all Services again. */
   async lose(dead: string | null): Promise<void> {
-    this.#live = this.#all.filter(({ name }) => name !== dead)
+    if (this.#dead) this.#roster.set(this.#dead)
+    this.#dead = this.#all.find(({ name }) => name === dead)
+    if (dead !== null) this.#roster.delete(dead)
     for (const listener of this.#listeners) listener()
     await this.speaker.settled()
   }
@@ -51,7 +54,7 @@ export class ManyMembers {
     return {
       claims,
       onChange: (listener) => void this.#listeners.push(listener),
-      view: () => ringView(this.#live, tally),
+      view: () => this.#roster.view(tally),
       takeRechecked: () => [],
       planned: nothing,
       announces: nothing,

@@ -28,7 +28,7 @@ import { PlayedRing } from './thousand-members.ts'
 /** Processor time of the large speaker, and of what it is compared with. */
 export type Beside = Readonly<{ ms: number; besideMs: number }>
 export type Costs = Readonly<
-  Record<'rest' | 'service' | 'slice' | 'replaced', Beside> & Record<'residentMb' | 'replannedMs' | 'writtenMs', number>
+  Record<'rest' | 'service' | 'slice' | 'replaced', Beside> & Record<'residentMb' | 'writtenMs', number>
 >
 
 type Cluster = Readonly<{ api: PlayedApi; ring: PlayedRing; speaker: Program; url: string }>
@@ -40,8 +40,8 @@ const SECRET = 'the secret of the bench'
 const EVENT_MS = 20
 /** Processor time in two seconds below which the work of the start is over. */
 const CALM_MS = 100
-/** Each takes three seconds. */
-const REPLACED = forExtent({ test: 2, bench: 3, record: 10 })
+/** Each takes four seconds. The median counts, since the exchange of all members falls into one of them now and then. */
+const REPLACED = forExtent({ test: 3, bench: 5, record: 11 })
 const [, , LAUNCHER = ''] = process.argv
 const DIRECTORY = sandboxDirectory() ?? assert.fail('this is run in a sandbox')
 
@@ -173,13 +173,15 @@ async function measure({ api, ring, speaker, url }: Cluster, empty: Cluster, sma
     slice: await each(200, (nth) => podMoves(api, nth)),
   }
   const written = writing(small)
-  const both = await each(REPLACED, (nth) => Promise.all([ring.replace(nth), empty.ring.replace(nth)]), empty.speaker)
-  const replaced = { ms: both.besideMs, besideMs: costs.slice.besideMs }
+  const all: Beside[] = []
+  const replace = () => Promise.all([ring, empty.ring].map((one) => one.replace(all.length)))
+  while (all.length < REPLACED) all.push(await each(1, replace, empty.speaker))
+  const replaced = { ms: median(all.map(({ ms }) => ms)), besideMs: median(all.map(({ besideMs }) => besideMs)) }
   const writtenMs = await written
   assert(ring.isWatched && !speaker.hasEnded, speaker.describe())
   const residentKb = /VmRSS:\s*(\d+)/.exec(readFileSync(`/proc/${speaker.pid}/status`, 'utf8'))?.[1]
   for (const program of [speaker, empty.speaker, small.speaker, reader]) program.signal('SIGKILL')
-  return { ...costs, replaced, writtenMs, replannedMs: both.ms, residentMb: (1024 * Number(residentKb)) / 1e6 }
+  return { ...costs, replaced, writtenMs, residentMb: (1024 * Number(residentKb)) / 1e6 }
 }
 
 await settleIn()

@@ -120,7 +120,7 @@ const AGAIN_MS = 600_000
  * Turns off V8's optimising compilers and makes it collect garbage sooner. Code that is compiled by then stays as it
  * is; a daemon that goes on compiling takes more memory every hour.
  */
-function saveMemory(): void {
+export function saveMemory(): void {
   for (const compiler of ['turbofan', 'maglev']) setFlagsFromString(`--no-${compiler}`)
   setFlagsFromString('--optimize-for-size')
 }

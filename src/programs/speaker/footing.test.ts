@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A speaker that asks again only about the Services that a change touches has the answers of one that asks about all. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { bgpAd, l2Ad, node, peer, ready, type Sketch, service, world } from '../../../test/plan/sample-world.ts'
+import { ringView } from '../../../test/speaker/ring-view.ts'
 import { parseCidr } from '../../lib/prefix.ts'
 import { dutiesOf } from '../../plan/asker.ts'
 import { planBgp } from '../../plan/bgp.ts'
@@ -16,7 +18,7 @@ import type { Known } from './catalog.ts'
 import { Footing } from './footing.ts'
 import { GateTally } from './ring/gate-tally.ts'
 import { decodeMetadata, type Metadata } from './ring/ring-metadata.ts'
-import { changedSince, type RingMember, ringView } from './ring/ring-view.ts'
+import { changedSince, type RingMember, Roster } from './ring/ring-view.ts'
 import { silenceWith } from './speaker-view.ts'
 
 const NETWORK = parseCidr('10.0.0.0/16') ?? assert.fail()
@@ -68,10 +70,12 @@ function servicesAmong(names: readonly string[], count: number): Known[] {
 /** The speaker of n0 with one question, which follows the ring as speaker.ts does. */
 function follower(question: (known: Known, site: Site) => unknown, services: readonly Known[], sketch: Sketch) {
   const [footing, tally, answers] = [new Footing('n0'), new GateTally(), new Map<string, unknown>()]
-  const fixed = world(sketch)
+  const [fixed, roster] = [world(sketch), new Roster()]
   let before: Readonly<{ view: ReturnType<typeof ringView>; world: World }> | null = null
   return (members: readonly RingMember[]) => {
-    const view = ringView(members, tally)
+    for (const name of fixed.speakers.difference(new Set(members.map((one) => one.name)))) roster.delete(name)
+    for (const member of members) roster.set(member)
+    const view = roster.view(tally)
     const now = { ...fixed, ...view }
     const { nodes, rules } = changedSince(before?.view ?? null, view)
     const touched = before && !rules ? footing.touched(nodes, before.world, now) : null
@@ -84,7 +88,8 @@ function follower(question: (known: Known, site: Site) => unknown, services: rea
       footing.forget(known.service.key)
       answers.set(known.service.key, question(known, footing.siteOf(known.service.key, now)))
     }
-    const fresh = () => services.map((known) => question(known, { world: now, node: 'n0' }))
+    const anew = { ...fixed, ...ringView(members, new GateTally()) }
+    const fresh = () => services.map((known) => question(known, { world: anew, node: 'n0' }))
     return { asked: due.length, answers: [...answers.values()], fresh }
   }
 }
@@ -140,7 +145,7 @@ for (const [name, question] of Object.entries(QUESTIONS)) {
         assert.deepEqual(answers, fresh())
       }
     })
-    fc.assert(property, { numRuns: Number(process.env['RUNS'] ?? (name === 'search' ? 5 : 12)) })
+    fc.assert(property, { numRuns: name === 'search' ? 6 : 15 })
   })
 
   test(`${name}: a speaker among 200 that goes and comes touches few Services`, () => {

@@ -18,6 +18,8 @@ export type Planned = Readonly<{
 export interface SpeakerObserver {
   /** Called each time that a Service was planned, even if its plan is unchanged. */
   planned(planned: Planned): void
+  /** Called when speakers have come, gone or changed. Only the Services that this touches are planned again. */
+  ringChanged(): void
   /** Called when the configuration is different, with its problems but those of BGP on other nodes. */
   problems(problems: readonly Problem[]): void
   /** This node is drained, and has handed over what others can announce. '': it is not drained any more. */

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MemoryObjects } from '../../../test/sim/memory-objects.ts'
 import { SimReflex } from '../../../test/sim/neighbor-reflex.ts'
 import { SimLinks } from '../../../test/sim/wire.ts'
+import { ringView } from '../../../test/speaker/ring-view.ts'
 import { Responder } from '../../l2/responder.ts'
 import { systemClock } from '../../lib/clock.ts'
 import { createLog } from '../../lib/log.ts'
@@ -13,7 +15,7 @@ import { textOf } from '../daemon/last-valid.ts'
 import { GateTally } from './ring/gate-tally.ts'
 import type { Membership } from './ring/membership.ts'
 import type { Metadata } from './ring/ring-metadata.ts'
-import { type RingMember, ringView } from './ring/ring-view.ts'
+import { type RingMember } from './ring/ring-view.ts'
 import { Speaker } from './speaker.ts'
 
 const object = (apiVersion: string, kind: string, name: string, rest: object): KubeObject => {

@@ -3,9 +3,9 @@
 import { withCure } from '../../advice/cures.ts'
 import { silenceText } from '../../advice/silence-report.ts'
 import type { Responder } from '../../l2/responder.ts'
-import type { Duty } from '../../plan/asker.ts'
+import { type Duty, dutiesOf } from '../../plan/asker.ts'
 import { electL2 } from '../../plan/l2.ts'
-import type { reportsBgp } from '../../plan/reporter.ts'
+import { otherSender, reportsBgp } from '../../plan/reporter.ts'
 import { groundsOfSilence, silenceToTell, type Teller, tellsOf } from '../../plan/unannounced.ts'
 import type { Site, World } from '../../plan/world.ts'
 import type { Configuration } from '../daemon/configuration.ts'
@@ -43,8 +43,24 @@ export type SpeakerView = Readonly<{
   conflicts: ConflictReadings
 }>
 
-/** As `SpeakerView.leaders`; `world` is null before the first plan. */
-export function* leadersIn(world: World | null, catalog: Catalog): Generator<Leader> {
+/** What the speaker knows now. `world` is null before the first plan. */
+type Knowledge = Readonly<{ world: World | null; footing: Footing; catalog: Catalog }>
+
+/** The questions of the view that are answered by plans. */
+export function questionsTo(
+  now: () => Knowledge,
+): Pick<SpeakerView, 'members' | 'leaders' | 'reportsBgp' | 'otherSender' | 'duties' | 'whySilent'> {
+  return {
+    members: () => now().world?.speakers ?? new Set(),
+    leaders: () => leadersIn(now()),
+    reportsBgp: (key) => ask(key, reportsBgp, now()) ?? false,
+    otherSender: (key) => ask(key, otherSender, now()),
+    duties: (key) => ask(key, dutiesOf, now()) ?? [],
+    whySilent: (key, links) => ask(key, silenceWith(links), now()),
+  }
+}
+
+function* leadersIn({ world, catalog }: Knowledge): Generator<Leader> {
   for (const key of world ? catalog.keys() : []) {
     const known = catalog.get(key)
     if (!world || !known) continue
@@ -56,11 +72,7 @@ export function* leadersIn(world: World | null, catalog: Catalog): Generator<Lea
 type Question<Answer> = (...of: Parameters<typeof reportsBgp>) => Answer
 
 /** The answer for the Service with this key; null if it is not known here. The Service is planned again when the answer may change. */
-export function ask<Answer>(
-  key: string,
-  question: Question<Answer>,
-  { world, footing, catalog }: Readonly<{ world: World | null; footing: Footing; catalog: Catalog }>,
-): Answer | null {
+function ask<Answer>(key: string, question: Question<Answer>, { world, footing, catalog }: Knowledge): Answer | null {
   const known = catalog.get(key)
   return known && world ? question(known.service, known.endpoints, footing.siteOf(key, world)) : null
 }

@@ -2,9 +2,10 @@
 /**
  * The speaker's loop: objects in, claims and routes out.
  *
- * A change marks Services as dirty; a change of the configuration or of a Node marks all. In the next turn of the event
- * loop, the speaker plans each dirty Service, and gives its complete claims to the responder and its complete routes to
- * the BGP sessions. These find the difference, so the next event makes up for a lost one.
+ * A change marks Services as dirty; a change of the configuration or of a Node marks all, and a change of the ring those
+ * that footing.ts names. In the next turn of the event loop, the speaker plans each dirty Service, and gives its complete
+ * claims to the responder and its complete routes to the BGP sessions. These find the difference, so the next event makes
+ * up for a lost one.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Responder } from '../../l2/responder.ts'
@@ -18,10 +19,8 @@ import { FLEET_PERMITS } from '../../model/fleet.ts'
 import type { Model } from '../../model/model.ts'
 import { drainedNodes, ignoresExcludeLabel } from '../../model/node.ts'
 import { list } from '../../model/wording.ts'
-import { dutiesOf } from '../../plan/asker.ts'
 import { heardBgp } from '../../plan/bgp.ts'
 import { gateOf } from '../../plan/gate.ts'
-import { otherSender, reportsBgp } from '../../plan/reporter.ts'
 import type { World } from '../../plan/world.ts'
 import { Configuration } from '../daemon/configuration.ts'
 import { ProblemLog } from '../daemon/problem-log.ts'
@@ -37,7 +36,7 @@ import { Planner, type Plans } from './planner.ts'
 import type { Membership } from './ring/membership.ts'
 import { changedSince, type RingView } from './ring/ring-view.ts'
 import type { Routing } from './routers/routing.ts'
-import { ask, leadersIn, type SpeakerView, silenceWith } from './speaker-view.ts'
+import { questionsTo, type SpeakerView } from './speaker-view.ts'
 
 export type SpeakerOptions = Readonly<{
   source: ObjectSource
@@ -221,19 +220,12 @@ export class Speaker {
 
   /** The current state, for metrics and documents. */
   get view(): SpeakerView {
-    const { node } = this.#options
-    const around = () => ({ world: this.#world, footing: this.#footing, catalog: this.#catalog })
     return {
-      node,
+      ...questionsTo(() => ({ world: this.#world, footing: this.#footing, catalog: this.#catalog })),
+      node: this.#options.node,
       errors: () => this.#problemLog.errors,
       configuration: this.#configuration,
       decisions: (protocol) => this.#decisions[protocol].all(),
-      members: () => this.#world?.speakers ?? new Set(),
-      leaders: () => leadersIn(this.#world, this.#catalog),
-      reportsBgp: (key) => ask(key, reportsBgp, around()) ?? false,
-      otherSender: (key) => ask(key, otherSender, around()),
-      duties: (key) => ask(key, dutiesOf, around()) ?? [],
-      whySilent: (key, links) => ask(key, silenceWith(links), around()),
       counters: () => this.#options.responder.counters(),
       conflicts: this.#options.conflicts ?? NO_CONFLICTS,
     }
@@ -343,6 +335,7 @@ export class Speaker {
     const first = this.#decisions.layer2.leftTo(nodes, touched)
     const rechecked = this.#options.membership?.takeRechecked() ?? []
     for (const keys of [first, rechecked, touched ?? this.#catalog.keys()]) for (const key of keys) this.#dirty.add(key)
+    if (nodes.size > 0) for (const observer of this.#observers) observer.ringChanged?.()
   }
 
   #worldOf(model: Model): World | null {

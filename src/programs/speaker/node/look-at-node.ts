@@ -5,7 +5,6 @@ import { localLinks } from '../../../l2/scan.ts'
 import { defaultLink, isListenedOn, isStrict } from '../../../os/kernel-readings.ts'
 import type { Reported } from '../cluster.ts'
 import { decodeMetadata } from '../ring/ring-metadata.ts'
-import { isLive } from '../ring/ring-search.ts'
 import { isEstablished, perBgpPeer } from '../routers/peers-readings.ts'
 import { type Companion, type NodeScene, nodeFindings } from './node-findings.ts'
 
@@ -23,7 +22,7 @@ export function lookAtNode({ speaker, membership, routing, links, excludeInterfa
     node,
     model: configuration.model,
     links: local,
-    ring: membership && ringOf(node, membership),
+    ring: membership && ringOf(membership),
     // The tables of routes and connections can be long, so they are read only where they matter.
     kernel: {
       strictLinks,
@@ -35,9 +34,8 @@ export function lookAtNode({ speaker, membership, routing, links, excludeInterfa
   })
 }
 
-function ringOf(node: string, { ring, config }: NonNullable<Reported['membership']>): NodeScene['ring'] {
-  const others = ring.members().filter((member) => member.name !== node && isLive(member))
-  const companions = others.map(({ name, address, meta, detour }): Companion => {
+function ringOf({ ring, config }: NonNullable<Reported['membership']>): NodeScene['ring'] {
+  const companions = ring.others().map(({ name, address, meta, detour }): Companion => {
     const watch = ring.watchOf(name)
     const mtu = decodeMetadata(meta)?.mtu ?? 0
     const isDeafToUdp = detour?.way === 'tcp'

@@ -11,7 +11,6 @@ import type { Seniority } from '../../../plan/world.ts'
 import type { Planned } from '../planned.ts'
 import type { Ring } from './ring.ts'
 import { decodeMetadata } from './ring-metadata.ts'
-import { isLive } from './ring-search.ts'
 
 /** In milliseconds; 0: a node that comes back takes its addresses at once. */
 export type FailbackTime = number | 'manual'
@@ -33,10 +32,7 @@ const LAST_TURN = 0xffff_ffff
 /** Lets the node wait after each return to this ring. Null for `failback` 0. */
 export function openFailback(ring: Ring, options: Omit<FailbackOptions, 'fellows' | 'say'>): Failback | null {
   if (options.failback === 0) return null
-  const fellows = () => {
-    const others = ring.members().filter((member) => member.name !== options.node && isLive(member))
-    return others.map(({ meta }): Fellow => decodeMetadata(meta) ?? { announces: true })
-  }
+  const fellows = () => ring.others().map(({ meta }): Fellow => decodeMetadata(meta) ?? { announces: true })
   const failback = new Failback({ ...options, fellows, say: (seniority) => ring.say({ seniority }) })
   ring.onChange(() => failback.membersChanged())
   return failback

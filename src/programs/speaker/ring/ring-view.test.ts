@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { ringView } from '../../../../test/speaker/ring-view.ts'
 import type { GateKey } from '../../../plan/gate.ts'
 import type { GateState } from './gate-states.ts'
 import { GateTally } from './gate-tally.ts'
 import type { Metadata } from './ring-metadata.ts'
-import { type RingMember, ringView } from './ring-view.ts'
+import { type RingMember } from './ring-view.ts'
 
 const member = (name: string, fields: Partial<Metadata> = {}): RingMember => ({
   name,
@@ -105,7 +107,7 @@ test('a node that passes a check has its first session: those that fail it are p
   assert.deepEqual(isHeard(true), { fingerprint, changed: ['80/'] })
 })
 
-const of = (...members: RingMember[]) => JSON.stringify([...viewOf(members).fingerprints])
+const of = (...members: RingMember[]) => JSON.stringify(Array.from(viewOf(members).fingerprints, String).toSorted())
 
 test('the fingerprint tells what decides for all Services, and nothing else', () => {
   const base = of(passing('a', '80/'), member('b'))

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The ring as the plan sees it: which nodes may announce, what each lacks, and whose health checks fail. */
-import type { Cidr } from '../../../lib/prefix.ts'
 import { NodeNetworks } from '../../../plan/networks.ts'
 import type { Seniority, World } from '../../../plan/world.ts'
 import type { GateTally } from './gate-tally.ts'
@@ -31,37 +30,82 @@ export type RingView = Required<Pick<World, 'speakers' | 'interfaces' | 'unplugg
     fingerprints: ReadonlyMap<string, string>
   }>
 
-/** The view of these members, this node included. `tally` gets what they tell about gates. */
-export function ringView(members: readonly RingMember[], tally: GateTally): RingView {
-  const ordered = members.toSorted((a, b) => (a.name < b.name ? -1 : 1))
-  const { gates, networks, ...told } = toldBy(ordered.filter(({ metadata }) => metadata === null || metadata.announces))
-  const { fingerprints, drained, unheard } = told
-  tally.update(gates, { beginner: members.find(({ begins }) => begins)?.name ?? null, unheard })
-  // Sessions may come and go. To all Services they only matter while a node is drained; the tally knows the others.
-  for (const name of drained.size > 0 ? unheard : []) fingerprints.set(name, `${fingerprints.get(name)} unheard`)
-  // A speaker that still starts counts, too: it answers before it says so.
-  const hasOlderSpeaker = members.some(({ metadata }) => !metadata?.networks)
-  const speakers = new Set(fingerprints.keys())
-  return {
-    speakers,
-    ...told,
-    ...calmOf(ordered),
-    networks: new NodeNetworks(networks),
-    hasOlderSpeaker,
-    failing: tally,
+/** What the live members tell, this node included. News of one member costs no step for the others. */
+export class Roster {
+  /** Of the members that announce. */
+  readonly #told = {
+    fingerprints: new Map<string, string>(),
+    interfaces: new Map<string, Pick<ReadonlySet<string>, 'has'>>(),
+    unplugged: new Map<string, ReadonlySet<string>>(),
+    gates: new Map<string, Metadata['gates']>(),
+    seniority: new Map<string, Seniority>(),
+    unaware: new Set<string>(),
+    mute: new Set<string>(),
+    drained: new Set<string>(),
+    unheard: new Set<string>(),
+    beginners: new Set<string>(),
+  }
+  readonly #networks = new NodeNetworks(new Map())
+  /**
+   * All speakers must elect the same node, so a rule counts only while no member is without it. A speaker that still starts
+   * counts, too: it answers before it says so.
+   */
+  readonly #without = { networks: new Set<string>(), seniority: new Set<string>(), spreads: new Set<string>() }
+
+  /** Takes a new member, or news of a known one. */
+  set({ name, metadata, begins }: RingMember): void {
+    this.delete(name)
+    for (const rule of RULES) if (!metadata?.[rule]) this.#without[rule].add(name)
+    if (metadata?.announces === false) return
+    const told = this.#told
+    told.fingerprints.set(name, metadata ? fingerprintOf(metadata) : '')
+    if (begins) told.beginners.add(name)
+    if (!metadata) return void told.unaware.add(name)
+    const { lacking, unplugged, networks, gates, seniority } = metadata
+    if (lacking.size > 0) told.interfaces.set(name, lackingOnly(lacking))
+    if (unplugged.size > 0) told.unplugged.set(name, unplugged)
+    if (networks) this.#networks.set(name, networks)
+    if (gates.size > 0) told.gates.set(name, gates)
+    if (seniority) told.seniority.set(name, seniority)
+    if (metadata.mute) told.mute.add(name)
+    // A drained node has ended its sessions itself, and begins them again if it has to.
+    if (metadata.drained) told.drained.add(name)
+    else if (metadata.unheard) told.unheard.add(name)
+  }
+
+  /** The member is dead, or has left. */
+  delete(name: string): void {
+    for (const names of [...Object.values(this.#told), ...Object.values(this.#without)]) names.delete(name)
+    this.#networks.delete(name)
+  }
+
+  /** A copy, which later news leaves as it is. `tally` gets what the members tell about gates. */
+  view(tally: GateTally): RingView {
+    const told = this.#told
+    const [drained, unheard, fingerprints] = [new Set(told.drained), new Set(told.unheard), new Map(told.fingerprints)]
+    const [beginner = null] = told.beginners
+    tally.update(told.gates, { beginner, unheard })
+    // Sessions may come and go. To all Services they only matter while a node is drained; the tally knows the others.
+    for (const name of drained.size > 0 ? unheard : []) fingerprints.set(name, `${fingerprints.get(name)} unheard`)
+    return {
+      speakers: new Set([...fingerprints.keys()].toSorted()),
+      interfaces: new Map(told.interfaces),
+      unplugged: new Map(told.unplugged),
+      networks: this.#networks.copy(),
+      mute: new Set(told.mute),
+      unaware: new Set(told.unaware),
+      hasOlderSpeaker: this.#without.networks.size > 0,
+      seniority: this.#without.seniority.size > 0 ? undefined : new Map(told.seniority),
+      spreads: this.#without.spreads.size === 0,
+      failing: tally,
+      drained,
+      unheard,
+      fingerprints,
+    }
   }
 }
 
-/** All speakers must elect the same node, so each of these rules counts only while every member says that it has it. */
-function calmOf(members: readonly RingMember[]): Pick<RingView, 'seniority' | 'spreads'> {
-  const spreads = members.every(({ metadata }) => metadata?.spreads)
-  const seniority = new Map<string, Seniority>()
-  for (const { name, metadata } of members) {
-    if (!metadata?.seniority) return { seniority: undefined, spreads }
-    if (metadata.announces) seniority.set(name, metadata.seniority)
-  }
-  return { seniority, spreads }
-}
+const RULES = ['networks', 'seniority', 'spreads'] as const
 
 /** `nodes`: the speakers that have come, gone or changed. `rules`: the election has other rules, or a view is missing. */
 export type RingChange = Readonly<{ nodes: ReadonlySet<string>; rules: boolean }>
@@ -75,52 +119,12 @@ export function changedSince(before: RingView | null, now: RingView | null): Rin
   return { nodes, rules: rulesOf(before) !== rulesOf(now) }
 }
 
-/** What these members tell, by their names. */
-function toldBy(members: readonly RingMember[]) {
-  const told = {
-    fingerprints: new Map<string, string>(),
-    interfaces: new Map<string, Pick<ReadonlySet<string>, 'has'>>(),
-    unplugged: new Map<string, ReadonlySet<string>>(),
-    networks: new Map<string, readonly Cidr[]>(),
-    gates: new Map<string, Metadata['gates']>(),
-    unaware: new Set<string>(),
-    mute: new Set<string>(),
-    drained: new Set<string>(),
-    unheard: new Set<string>(),
-  }
-  for (const { name, metadata } of members) {
-    told.fingerprints.set(name, metadata ? fingerprintOf(metadata) : '')
-    if (!metadata) {
-      told.unaware.add(name)
-      continue
-    }
-    const { lacking, unplugged, networks, gates } = metadata
-    if (lacking.size > 0) told.interfaces.set(name, lackingOnly(lacking))
-    if (unplugged.size > 0) told.unplugged.set(name, unplugged)
-    if (networks) told.networks.set(name, networks)
-    if (gates.size > 0) told.gates.set(name, gates)
-    if (metadata.mute) told.mute.add(name)
-    // A drained node has ended its sessions itself, and begins them again if it has to.
-    if (metadata.drained) told.drained.add(name)
-    else if (metadata.unheard) told.unheard.add(name)
-  }
-  return told
-}
-
 function lackingOnly(lacking: ReadonlySet<string>): Pick<ReadonlySet<string>, 'has'> {
   return { has: (name) => !lacking.has(name) }
 }
 
-/** By metadata, since each change of one member is followed by a look at all of them. */
-const texts = new WeakMap<Metadata, string>()
-
-function fingerprintOf(metadata: Metadata): string {
-  const known = texts.get(metadata)
-  if (known !== undefined) return known
-  const { lacking, unplugged, networks, mute, drained, seniority } = metadata
+function fingerprintOf({ lacking, unplugged, networks, mute, drained, seniority }: Metadata): string {
   const prefixes = networks?.map(({ first, prefixBits }) => `${first}/${prefixBits}`) ?? []
   const lists = [lacking, unplugged, prefixes].map((some) => [...some].toSorted())
-  const text = JSON.stringify([lists, mute, drained, seniority])
-  texts.set(metadata, text)
-  return text
+  return JSON.stringify([lists, mute, drained, seniority])
 }

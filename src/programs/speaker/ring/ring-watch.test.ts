@@ -43,14 +43,18 @@ function ringOf(meta: Uint8Array, { answers = false } = {}) {
     state.up = new Set(state.watched)
     for (const name of state.watched) if (!dead.includes(name)) state.hooks[0]?.onUp(name)
   }
-  watch.update()
+  const update = (): void => {
+    for (const [at, name] of NAMES.entries()) watch.heard(member(name, at))
+    watch.update()
+  }
+  update()
   comeUp()
   const lose = (count: number): void => {
     for (const name of state.watched.slice(0, count)) {
       state.up.delete(name)
       state.hooks[0]?.onLost(name)
     }
-    watch.update()
+    update()
   }
   return { clock, dead, state, lose, comeUp }
 }

@@ -48,6 +48,8 @@ export class RingWatch {
   /** Null: there is no watch. */
   readonly watches: RingWatches | null
   readonly #options: RingWatchOptions
+  /** The other live members that have a watch, by name. */
+  readonly #live = new Map<string, MemberView>()
   /** Members that have missed a change of our metadata. They are not watched until they are back in the ring. */
   readonly #uninformed = new Set<string>()
   /** The part of our metadata that decides announcements, and when it last changed. */
@@ -83,9 +85,19 @@ export class RingWatch {
   }
 
   /** Takes news of a member. A suspect is asked for the answer that `hasFreshProof` needs. */
-  heard({ name, state }: MemberView): void {
+  heard(member: MemberView): void {
+    const { name, state } = member
+    const watched = watchedOf(member)
+    this.lost.heard(member, watched)
+    if (isLive(member) && watched && name !== this.#options.node) this.#live.set(name, member)
+    else this.#live.delete(name)
     if (state === 'suspect') this.watches?.poll(name)
     else if (state !== 'dead') this.#uninformed.delete(name)
+  }
+
+  /** Forgets the live members, before another member list tells of them. */
+  forget(): void {
+    this.#live.clear()
   }
 
   /** Whether a suspect whose time is over stays in the ring: it still answers the watch, and knows our metadata. */
@@ -110,13 +122,8 @@ export class RingWatch {
   /** Watches those of the present and the lost members that are this node's share. */
   update(): void {
     if (!this.watches) return
-    const { node, gossip } = this.#options
-    const live = new Map<string, MemberView>()
-    for (const member of gossip().members()) {
-      if (member.state === 'dead' || this.lost.get(member.name)) this.lost.heard(member, watchedOf(member))
-      if (isLive(member) && decodeMetadata(member.meta)?.watchPort) live.set(member.name, member)
-    }
-    live.delete(node)
+    const { node } = this.#options
+    const live = this.#live
     const isOlder = (name: string) => !decodeMetadata(live.get(name)?.meta ?? new Uint8Array())?.watchesFew
     const peers = watchPeers(node, [...live.keys()], isOlder).flatMap((name) => live.get(name) ?? [])
     this.#neighbours = peers.flatMap((member) => watchedOf(member) ?? [])

@@ -19,7 +19,7 @@ import { type Bearer, NodeName } from './node-name.ts'
 import { RingLog } from './ring-log.ts'
 import { decodeMetadata, encodeMetadata, type Metadata } from './ring-metadata.ts'
 import { isLive, RingSearch } from './ring-search.ts'
-import { type RingMember, type RingView, ringView } from './ring-view.ts'
+import { type RingView, Roster } from './ring-view.ts'
 import { RingWatch, type RingWatchOptions } from './ring-watch.ts'
 
 /** The first plan waits this long for the others to be found. */
@@ -69,7 +69,10 @@ export class Ring {
   readonly #listeners: (() => void)[] = []
   #own: Metadata
   #published: Uint8Array
-  /** The other live members, and the view, until the next change. */
+  /** The other live members, by name. */
+  readonly #others = new Map<string, MemberView>()
+  readonly #roster = new Roster()
+  /** The same as a list, and the view, until the next change. */
   #known: { others?: readonly MemberView[]; view?: RingView } = {}
   #joined = false
   #leaving = false
@@ -127,6 +130,8 @@ export class Ring {
   }
 
   #listenTo(gossip: Gossip): Gossip {
+    for (const name of this.#others.keys()) this.#roster.delete(name)
+    this.#others.clear()
     this.#known = {}
     gossip.listen({
       onChange: (member) => this.#heard(member),
@@ -139,6 +144,7 @@ export class Ring {
       },
       onDetour: (member) => {
         this.#said.detour(member)
+        if (isLive(member)) this.#others.set(member.name, member)
         this.#tell()
       },
       hasProofOfLife: (name) => this.#watch.isUp(name),
@@ -202,6 +208,7 @@ export class Ring {
     this.#updateWatch()
     await new Promise<void>((resolve) => (this.#return = this.#options.clock.after(AWAY_MS, resolve)))
     this.#name.forget()
+    this.#watch.forget()
     this.#gossip = this.#listenTo(await this.#options.openGossip(this.#published))
     this.#search = this.#newSearch()
   }
@@ -250,14 +257,14 @@ export class Ring {
   }
 
   #newView(): RingView {
-    const members: RingMember[] = this.others().map(({ name, meta }) => ({ name, metadata: decodeMetadata(meta) }))
     // What others do not know about us must not decide here either, so this reads our metadata as it was sent.
     const metadata = decodeMetadata(this.#published)
     const begins = metadata?.announces === false
     const drained = metadata?.drained === true && !this.#isHandingOver
     const self = { name: this.#options.node, metadata: metadata && { ...metadata, announces: true, drained }, begins }
-    if (!this.#isAway) members.push(self)
-    return ringView(members, this.gates)
+    if (this.#isAway) this.#roster.delete(self.name)
+    else this.#roster.set(self)
+    return this.#roster.view(this.gates)
   }
 
   members(): readonly MemberView[] {
@@ -266,7 +273,7 @@ export class Ring {
 
   /** The other members that live, as of the last change. */
   others(): readonly MemberView[] {
-    this.#known.others ??= this.members().filter((member) => member.name !== this.#options.node && isLive(member))
+    this.#known.others ??= [...this.#others.values()]
     return this.#known.others
   }
 
@@ -287,7 +294,7 @@ export class Ring {
 
   /** Whether no other member lives. */
   get isAlone(): boolean {
-    return this.others().length === 0
+    return this.#others.size === 0
   }
 
   /** The state of the watch of a member, in the words of RFC 5880; null if it has none. */
@@ -341,7 +348,7 @@ export class Ring {
   #heard(member: MemberView): void {
     const { name, state, meta } = member
     this.#tell()
-    if (name !== this.#options.node) this.#said.heard(member)
+    if (name !== this.#options.node) this.#note(member)
     this.#watch.heard(member)
     if (state === 'dead') this.#dead.add(name)
     if (state === 'dead' && this.unreached().length > 0) this.seek() // the last one: this node may be cut off
@@ -350,6 +357,15 @@ export class Ring {
     // The member was cut off, and declared us dead as well. A speaker that starts again has announced nothing.
     const isBack = state === 'alive' && this.#dead.delete(name) && decodeMetadata(meta)?.announces !== false
     if (isBack) this.#options.clock.after(REUNITED_MS, () => this.#leaving || this.#options.onRefuted())
+  }
+
+  #note(member: MemberView): void {
+    const { name, meta } = member
+    this.#said.heard(member)
+    if (isLive(member)) {
+      this.#others.set(name, member)
+      this.#roster.set({ name, metadata: decodeMetadata(meta) })
+    } else if (this.#others.delete(name)) this.#roster.delete(name)
   }
 
   /** Runs once for all changes of one turn. */

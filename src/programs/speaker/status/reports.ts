@@ -173,6 +173,7 @@ export class Reports {
         this.#announcements.planned(planned)
         this.#silences.planned(planned.key)
       },
+      ringChanged: () => this.#sampling.review(),
       problems: (problems) => {
         this.#state.report(problems)
         this.#tellOfLabels(problems, node)

@@ -117,3 +117,12 @@ test('after the end nothing is waited for', () => {
   sampling.close()
   assert.equal(clock.waiting, 0)
 })
+
+test('the ring becomes small, and no Service is planned: this node writes for all again', () => {
+  const { sampling, plan, said, shrink } = rig()
+  plan(TOR, 'a', 'b', 'c')
+  assert.deepEqual(said(), ['a tor'])
+  shrink(3)
+  sampling.review()
+  assert.deepEqual(said(), ['a tor', 'b tor', 'c tor'])
+})

@@ -46,12 +46,17 @@ export class Sampling<Answer> {
   set(service: string, answer: Answer | null): void {
     if (answer === null) this.#answers.delete(service)
     else this.#answers.set(service, this.#usual.share(answer))
+    if (!this.review() || answer === null) this.#decide(service)
+  }
+
+  /** Call this when the ring has another size. Returns whether that has decided all Services again. */
+  review(): boolean {
     const most = this.#areMany ? MOST_REPORTS / 2 : MOST_REPORTS // a node that restarts changes nothing
     const areMany = this.#answers.size * this.#options.ring().size > most
-    const isTurn = areMany !== this.#areMany
+    if (areMany === this.#areMany) return false
     this.#areMany = areMany
-    if (isTurn) for (const each of this.#answers.keys()) this.#decide(each)
-    if (!isTurn || answer === null) this.#decide(service)
+    for (const each of this.#answers.keys()) this.#decide(each)
+    return true
   }
 
   close(): void {
