@@ -3,8 +3,10 @@
 import assert from 'node:assert/strict'
 import { createSocket } from 'node:dgram'
 import { readFileSync } from 'node:fs'
+import { connect } from 'node:net'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { run } from '../../lab/command.ts'
 import {
   ADDRESSES,
@@ -128,6 +130,42 @@ test('a connection that no node knows gets a reset, and a packet is passed on th
   await run([PEER, 'flood', ADDRESSES[0], '50', '1'])
   await eventually('all packets are passed on', async () => (await sum('passed')) >= before + 150)
   assert.equal(await sum('passed'), before + 150)
+})
+
+test('a node with an old entry for the same ports asks, too: after a reused port, and after a repeated SYN', async () => {
+  const open = (ports: readonly number[]) =>
+    ADDRESSES.flatMap((host) => ports.map((localPort) => connect({ host, port: 80, localPort }).on('error', () => {})))
+  await moveTo(3)
+  const reused = open([2001])
+  assert.equal(await broken(reused), 0)
+  for (const socket of reused) socket.resetAndDestroy()
+  const deaf = ['ipv4', 'ipv6'].map((family) => `meta nfproto ${family} tcp sport 2002 counter drop;`).join(' ')
+  await nft('pod-3', `table inet deaf { chain in { type filter hook input priority 0; ${deaf} }; }`)
+  const unanswered = open([2002])
+  await eventually('node-3 has seen both SYNs', async () => !(await listed('pod-3', 'ruleset')).includes('packets 0'))
+  close(unanswered)
+  await sleep(20) // sequence numbers follow the clock, which must leave the old window
+  await moveTo(1)
+  const sockets = open([2001, 2002])
+  assert.equal(await broken(sockets), 0)
+  for (const node of [3, 2]) {
+    await moveTo(node)
+    assert.equal(await broken(sockets), 0, `at node-${node}`)
+  }
+  close(sockets)
+})
+
+test('packets beyond the window of a connection that lives are passed on, and no Pod resets the connection', async () => {
+  const sockets = await openAt(1, 10)
+  const before = await sum('passed')
+  // This puts half of the packets ahead of their window, and half behind it.
+  const stray = 'iifname outside tcp sequence set tcp sequence ^ 0x40000000'
+  await nft('router', `table inet stray { chain out { type filter hook postrouting priority 0; ${stray}; }; }`)
+  const answers = broken(sockets)
+  await eventually('packets are passed on', async () => (await sum('passed')) >= before + 3)
+  await nft('router', 'flush ruleset')
+  assert.equal(await answers, 0)
+  close(sockets)
 })
 
 test('with the reject rule, 20 packets stay 20, and nodes and Pods reach the address', async () => {

@@ -91,7 +91,7 @@ for (const [name, rulesOf] of Object.entries(PLUGINS)) {
 
 test('where conntrack is not loose, nothing breaks', async () => {
   await everywhere(['sysctl', '-w', 'net.netfilter.nf_conntrack_tcp_loose=0'])
-  const chains = () => everywhere(['nft', 'list', 'chain', 'ip6', 'metallb', 'unknown'])
+  const chains = () => everywhere(['nft', 'list', 'chain', 'ip6', 'metallb', 'search'])
   await eventually('the programs know it', async () => (await chains()).every((chain) => !chain.includes('invalid')))
   assert.equal(await brokenByMove(), 0)
   await everywhere(['sysctl', '-w', 'net.netfilter.nf_conntrack_tcp_loose=1'])

@@ -4,6 +4,10 @@
  *
  * The time to live counts the passes. The first node lowers it to 10, each copy has one less, and what arrives with 7
  * is not passed on. No rule raises it, so no packet can circle, whatever the nodes believe.
+ *
+ * A packet is doubtful if it does not fit the entry that a node has for its ports. Either the entry is old, and another
+ * node has the connection, or the packet is a stray of a connection that lives. Its passes count from 6 down to 3. If
+ * no node knows it, it is dropped: kube-proxy would give it to a Pod, whose reset could end the connection.
  */
 #include "rules.h"
 
@@ -12,6 +16,7 @@
 #include <linux/netfilter/nf_conntrack_tuple_common.h>
 
 #define FIRST_TTL 10
+#define DOUBTFUL_TTL (FIRST_TTL - MOST_PASSES - 1)
 #define NETWORK NFT_PAYLOAD_NETWORK_HEADER
 #define TRANSPORT NFT_PAYLOAD_TRANSPORT_HEADER
 
@@ -113,7 +118,7 @@ static void load_service(const struct family *family) {
 }
 
 /* Every packet passes the first two rules. One of a known connection fails the first condition of each. */
-static void sort_packets(const struct family *family, bool loose) {
+static void sort_packets(const struct family *family) {
   rule("prerouting");
   if_ttl(family, NFT_CMP_LT, FIRST_TTL);
   if_conntrack(NFT_CT_STATE, ESTABLISHED);
@@ -129,15 +134,6 @@ static void sort_packets(const struct family *family, bool loose) {
   rule("unknown");
   if_flags(NFT_CMP_NEQ, SYN);
   verdict(NF_ACCEPT, NULL);
-
-  /* A loose conntrack calls FIN and RST of an unknown connection invalid. Other invalid packets are of connections
-   * that it knows. They stay here: another node would give them to a Pod, whose reset could end the connection. */
-  if (loose) {
-    rule("unknown");
-    if_conntrack(NFT_CT_STATE, INVALID);
-    if_flags(NFT_CMP_EQ, FIN | RST);
-    verdict(NF_ACCEPT, NULL);
-  }
 
   rule("unknown");
   load_service(family);
@@ -179,19 +175,40 @@ static void limit_search(const struct family *family, const struct settings *set
   verdict(NF_DROP, NULL);
 }
 
-static void pass_on(const struct family *family) {
+static void send_by_ttl(const struct family *family, int ttl, const char *map) {
+  rule("search");
+  if_ttl(family, NFT_CMP_EQ, (uint8_t)ttl);
+  load_service(family);
+  load_from_map(map);
+  send_copy();
+  verdict(NFT_GOTO, "copied");
+}
+
+static void drop_doubtful(const struct family *family, const char *chain) {
+  rule(chain);
+  if_ttl(family, NFT_CMP_LTE, DOUBTFUL_TTL);
+  verdict(NF_DROP, NULL);
+}
+
+static void pass_on(const struct family *family, bool loose) {
   rule("search");
   if_ttl(family, NFT_CMP_GT, FIRST_TTL);
   store_byte(family->time_to_live, FIRST_TTL, family->checksum_offset);
 
   for (int pass = 0; pass < MOST_PASSES; pass++) {
-    rule("search");
-    if_ttl(family, NFT_CMP_EQ, (uint8_t)(FIRST_TTL - pass));
-    load_service(family);
-    load_from_map(ASK[pass]);
-    send_copy();
-    verdict(NFT_GOTO, "copied");
+    /* Of the packets without an entry, a loose conntrack calls only FIN and RST invalid. A strict one calls all of them
+     * invalid, so kube-proxy gives none to a Pod. */
+    if (loose) {
+      rule("search");
+      if_ttl(family, NFT_CMP_EQ, (uint8_t)(FIRST_TTL - pass));
+      if_conntrack(NFT_CT_STATE, INVALID);
+      if_flags(NFT_CMP_EQ, FIN | RST);
+      store_byte(family->time_to_live, (uint8_t)(DOUBTFUL_TTL - pass), family->checksum_offset);
+    }
+    send_by_ttl(family, FIRST_TTL - pass, ASK[pass]);
+    send_by_ttl(family, DOUBTFUL_TTL - pass, ASK[pass]);
   }
+  drop_doubtful(family, "search");
 
   /* The copy has been through the hook `output` when `send_copy` returns. If no copy has come out for a second,
    * a firewall drops them. Then kube-proxy gets the packet, as without us, and the client is not left waiting. */
@@ -209,6 +226,7 @@ static void pass_on(const struct family *family) {
 
   rule("copied");
   count(COUNTER[BLOCKED]);
+  drop_doubtful(family, "copied");
 }
 
 /* A packet that kube-proxy took has the address of a Pod by now. Any other would go back to the router. */
@@ -245,9 +263,9 @@ void rules_write(const struct family *family, const struct settings *settings) {
   static const char *const chains[] = {"known", "unknown", "search", "copied", "unserved"};
   for (size_t i = 0; i < sizeof chains / sizeof *chains; i++) add_chain(chains[i]);
 
-  sort_packets(family, settings->loose);
+  sort_packets(family);
   count_found(family);
   limit_search(family, settings);
-  pass_on(family);
+  pass_on(family, settings->loose);
   reject_the_rest(family);
 }
