@@ -101,13 +101,14 @@ test('one cause is said once, with its Services, and a missing speaker with the 
   await page.close()
 })
 
-test('the page says what the second look has seen, and that the ring is torn', async () => {
+test('the page says what the second look has seen, that the ring is torn, and counts found connections', async () => {
   const relayed = 'worker-1 and worker-2 reach each other only through worker-3: open port 7946'
   const checked = `${await addressOf(server, 'web')}: worker-1 answers`
-  await reports(server.client, 'worker-2', { speakerRelayed: relayed, checked })
+  await reports(server.client, 'worker-2', { speakerRelayed: relayed, checked, connections: '12 found' })
   const page = await opened(URL_OF_PAGE)
   await page.locator('#answer li', { hasText: `${relayed} (speakerRelayed)` }).waitFor()
   await page.locator('#answer li', { hasText: '1 seen from outside, 3 not checked yet' }).waitFor()
+  await page.locator('#answer li', { hasText: 'kept on 1 of 3 nodes, 12 found on another node' }).waitFor()
   await page.locator('#service-list a.fine', { hasText: 'default/web' }).waitFor()
   await page.locator('#service-list a.quiet', { hasText: /default\/api.*worker-2, not checked yet/ }).waitFor()
   await page.close()

@@ -7,7 +7,12 @@ import { type DocumentName, jsonPieces } from '../listeners/documents.ts'
 import { History } from '../listeners/history.ts'
 import { openRunDirectory } from '../listeners/run-directory.ts'
 import { speakerDocuments } from './documents.ts'
-import { registerLookMetrics, registerRingMetrics, registerSpeakerMetrics } from './metrics.ts'
+import {
+  registerConnectionMetrics,
+  registerLookMetrics,
+  registerRingMetrics,
+  registerSpeakerMetrics,
+} from './metrics.ts'
 import { membersDocument } from './ring/members-document.ts'
 import type { PeerReadings } from './routers/peers-readings.ts'
 import type { SpeakerView } from './speaker-view.ts'
@@ -172,4 +177,26 @@ test('what the second look has heard: the numbers by result, and each address wi
       'metallb_layer2_checked_addresses{result="wrong"} 1',
     ],
   )
+})
+
+test('connections: those that were found, the packets by result, and whether the program writes', () => {
+  const metrics = new Metrics()
+  const counters = { found: 12, passed: 90, limited: 5, blocked: 1 }
+  let fault: string | null = null
+  registerConnectionMetrics(metrics, { read: () => ({ finds: true, obstacle: null, fault, counters }) })
+  assert.deepEqual(
+    metrics
+      .render()
+      .match(/^metallb_connections.*/gm)
+      ?.toSorted(),
+    [
+      'metallb_connections_found_total 12',
+      'metallb_connections_packets_total{result="blocked"} 1',
+      'metallb_connections_packets_total{result="limited"} 5',
+      'metallb_connections_packets_total{result="passed"} 90',
+      'metallb_connections_program_up 1',
+    ],
+  )
+  fault = 'it does not answer'
+  assert.match(metrics.render(), /^metallb_connections_program_up 0$/m)
 })
