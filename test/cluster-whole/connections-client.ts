@@ -3,8 +3,8 @@
  * A process on the client that keeps connections to lab/whole-cluster/echo.c open, asks on each twice a second, and opens
  * a new connection for each that ends. It takes ClientOrders as messages, and answers each with a ClientTally.
  *
- * It avoids a known limit (docs/guides/connections.md): a node whose conntrack has an old entry with the same ports does
- * not ask for the connection. So it takes each port only once in some minutes, and never sends a SYN twice.
+ * It takes each port only once in some minutes, because a reused port can still mislead a node by chance
+ * (docs/guides/connections.md). test/lab/connections-cases.ts reuses ports.
  */
 import { connect, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -48,8 +48,6 @@ const SILENT_MS = 20_000
 /** Clients open and close connections all the time, so that each node that announces gets some. */
 const TURNOVER = 0.02
 
-/** Less than the second after which the kernel repeats a SYN. */
-const CONNECT_MS = 700
 const PORTS = { first: 2000, count: 62_000 }
 
 /** By address, the number of connections so far. */
@@ -63,7 +61,6 @@ function open(ip: string): void {
   const count = opened.get(ip) ?? 0
   opened.set(ip, count + 1)
   const socket = connect({ host: ip, port: 80, localPort: PORTS.first + (count % PORTS.count), noDelay: true })
-  setTimeout(() => socket.connecting && end(line), CONNECT_MS)
   const line: Line = { ip, socket, node: '', seen: '', openedMs: Date.now(), askedMs: Date.now(), heardMs: 0 }
   lines.add(line)
   socket.setEncoding('utf8').write('?')
@@ -72,7 +69,7 @@ function open(ip: string): void {
       tally.endedWithPod++
       return end(line)
     }
-    const [node = '', seen = ''] = text.trim().split(' ')
+    const [node = '', seen = ''] = text.trim().split(/\s/)
     Object.assign(line, { node, seen, heardMs: Date.now(), askedMs: 0 })
     tally.answered++
   })
@@ -92,6 +89,8 @@ function askAll(): void {
   for (const line of lines) {
     if (line.askedMs > 0) {
       if (Date.now() - line.askedMs > (line.node === '' ? OPEN_MS : SILENT_MS)) end(line, 'silent')
+      // A node may die between the ACK of a question and its answer. Only a client that sends can get a reset.
+      else if (line.node !== '') line.socket.write('?')
     } else if (!isSettling && Math.random() < TURNOVER) end(line)
     else {
       line.askedMs = Date.now()

@@ -18,6 +18,7 @@ import {
   ip,
   leave,
   listed,
+  listOf,
   moveTo,
   nft,
   openAt,
@@ -27,7 +28,7 @@ import {
 } from './connections-scene.ts'
 
 const writers = await buildScene(process.argv.length > 2 ? process.argv.slice(2) : undefined)
-const [first, second, third] = writers
+const [first, second, third, fourth] = writers
 after(leave)
 
 const sum = async (name: 'found' | 'passed') =>
@@ -50,6 +51,13 @@ async function circling(address: string): Promise<number> {
   socket.close()
   return Number(before)
 }
+
+const openFrom = (ports: readonly number[]) =>
+  ADDRESSES.flatMap((host) => ports.map((localPort) => connect({ host, port: 80, localPort }).on('error', () => {})))
+
+/** Makes the Pod of node-3 drop packets, until its ruleset is flushed. */
+const deafen = (rules: string) =>
+  nft('pod-3', `table inet deaf { chain in { type filter hook input priority 0; ${rules} }; }`)
 
 /** A Pod asks for the Pod of node-4: this scene has no rule that leads a Pod back to itself. */
 const reaches = (host: string, address: string) =>
@@ -132,21 +140,29 @@ test('a connection that no node knows gets a reset, and a packet is passed on th
   assert.equal(await sum('passed'), before + 150)
 })
 
+test('the client gets its reset also if the last node gives the packet to a dead Pod', async () => {
+  const sockets = await openAt(1, 2)
+  await fourth.tell(listOf(2)) // so the search ends at node-3
+  await deafen('tcp dport 80 drop;')
+  await moveTo(2)
+  assert.equal(await broken(sockets), 8)
+  await nft('pod-3', 'flush ruleset')
+  await fourth.tell()
+})
+
 test('a node with an old entry for the same ports asks, too: after a reused port, and after a repeated SYN', async () => {
-  const open = (ports: readonly number[]) =>
-    ADDRESSES.flatMap((host) => ports.map((localPort) => connect({ host, port: 80, localPort }).on('error', () => {})))
   await moveTo(3)
-  const reused = open([2001])
+  const reused = openFrom([2001])
   assert.equal(await broken(reused), 0)
   for (const socket of reused) socket.resetAndDestroy()
-  const deaf = ['ipv4', 'ipv6'].map((family) => `meta nfproto ${family} tcp sport 2002 counter drop;`).join(' ')
-  await nft('pod-3', `table inet deaf { chain in { type filter hook input priority 0; ${deaf} }; }`)
-  const unanswered = open([2002])
+  await deafen('meta nfproto ipv4 tcp sport 2002 counter drop; meta nfproto ipv6 tcp sport 2002 counter drop;')
+  const unanswered = openFrom([2002])
   await eventually('node-3 has seen both SYNs', async () => !(await listed('pod-3', 'ruleset')).includes('packets 0'))
   close(unanswered)
+  await nft('pod-3', 'flush ruleset')
   await sleep(20) // sequence numbers follow the clock, which must leave the old window
   await moveTo(1)
-  const sockets = open([2001, 2002])
+  const sockets = openFrom([2001, 2002])
   assert.equal(await broken(sockets), 0)
   for (const node of [3, 2]) {
     await moveTo(node)

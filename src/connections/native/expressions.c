@@ -158,9 +158,9 @@ void send_copy(void) {
   end();
 }
 
-void reject(uint8_t icmp_code) {
+void reject(uint32_t type, uint8_t icmp_code) {
   begin("reject");
-  nft_u32(NFTA_REJECT_TYPE, NFT_REJECT_ICMP_UNREACH);
+  nft_u32(NFTA_REJECT_TYPE, type);
   nft_bytes(NFTA_REJECT_ICMP_CODE, &icmp_code, 1);
   end();
 }

@@ -40,7 +40,8 @@ void count(const char *counter);
 void store_byte(struct field field, uint8_t value, uint32_t checksum_offset);
 /* Sends a copy of the packet to the loaded address, as to a router. */
 void send_copy(void);
-void reject(uint8_t icmp_code);
+/* Drops the packet, and answers (NFT_REJECT_*). A reset has no use for `icmp_code`. */
+void reject(uint32_t type, uint8_t icmp_code);
 /* NF_ACCEPT or NF_DROP without a chain, NFT_GOTO with one. */
 void verdict(int code, const char *chain);
 

@@ -210,6 +210,14 @@ static void pass_on(const struct family *family, bool loose) {
   }
   drop_doubtful(family, "search");
 
+  /* Nobody has the connection, so kube-proxy gives the packet to a Pod, which resets it. If conntrack has an entry
+   * already, that Pod has not answered. It may be on a dead node, and the entry would send all packets there. */
+  rule("search");
+  if_ttl(family, NFT_CMP_EQ, FIRST_TTL - MOST_PASSES);
+  if_conntrack(NFT_CT_STATUS, IPS_CONFIRMED);
+  if_tcp();
+  reject(NFT_REJECT_TCP_RST, 0);
+
   /* The copy has been through the hook `output` when `send_copy` returns. If no copy has come out for a second,
    * a firewall drops them. Then kube-proxy gets the packet, as without us, and the client is not left waiting. */
   rule("output");
@@ -243,7 +251,7 @@ static void reject_the_rest(const struct family *family) {
   verdict(NF_DROP, NULL);
 
   rule("unserved");
-  reject(family->port_unreachable);
+  reject(NFT_REJECT_ICMP_UNREACH, family->port_unreachable);
 }
 
 void rules_write(const struct family *family, const struct settings *settings) {
