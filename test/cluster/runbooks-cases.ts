@@ -148,7 +148,7 @@ test('a firewall hides a node, and then the node dies', async () => {
   await scene.speaker('node-2').kill()
   const node = { apiVersion: 'v1', kind: 'Node', metadata: { name: 'node-2' } }
   await world.client.patchStatus(node, { conditions: [{ type: 'Ready', status: 'Unknown' }] })
-  await leadsTo('MetalLBSpeakerDown', /node-2 Kubernetes does not hear from the node/, {
+  await leadsTo('MetalLBSpeakerDown', /node-2; [^(]* Kubernetes does not hear from the node/, {
     names: { POD: 'speaker-node-2' },
   })
 })
