@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { test } from 'node:test'
 import { quoted } from '../../advice/edit.ts'
-import { commandLines } from './finding-text.ts'
+import { commandLines, itemLines } from './finding-text.ts'
 
 const RANGES = Array.from({ length: 9 }, (_, at) => `192.168.${at}.240-192.168.${at}.250`)
 const patch = (spec: object) =>
@@ -47,3 +47,12 @@ for (const [name, command, fits] of COMMANDS) {
     assert.deepEqual(wordsIn(lines.join('\n')), wordsIn(command))
   })
 }
+
+test('a finding without a headline does not stand under the headline of another finding', () => {
+  const items = [
+    { head: 'shop/web', sentences: ['nothing advertises its pool'] },
+    { head: '', sentences: ['BGPPeer tor hears no route'] },
+  ]
+  const lines = itemLines(items, { width: 80, paint: (_, text) => text }).map((line) => line.trim())
+  assert.deepEqual(lines, ['BGPPeer tor hears no route', 'shop/web', 'nothing advertises its pool'])
+})
