@@ -26,6 +26,8 @@ export function itemOf(finding: Finding): Item {
 export function itemLines(items: readonly Item[], { width, paint }: Layout, indent = 2): readonly string[] {
   const lines = items
     .slice(0, MOST_ITEMS)
+    // Items without a headline come first, or they would seem to belong to the headline above them.
+    .toSorted((a, b) => Number(a.head !== '') - Number(b.head !== ''))
     .flatMap(({ head, sentences, run }) => [
       ...(head === '' ? [] : wrapped(printable(head), { width, indent }).map((line) => paint('bad', line))),
       ...sentences.flatMap((sentence) => wrapped(printable(sentence), { width, indent: INDENT })),
