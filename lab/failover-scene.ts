@@ -106,6 +106,11 @@ export class FailoverScene {
     return speaker
   }
 
+  /** Where the speaker of the node has its socket. */
+  runDirectoryOf(node: string): string {
+    return join(this.#directory, `run-${node}`)
+  }
+
   macOf(node: string): string {
     return this.host(node).plan.mac
   }
@@ -183,7 +188,7 @@ export class FailoverScene {
     { as = name, address = plan.address, isInRing = true, secret }: SpeakerPlan,
   ): string[] {
     const { launcher = LAUNCHER } = this.#plan
-    const place = ['--node-name', as, '--run-dir', join(this.#directory, `run-${name}`)]
+    const place = ['--node-name', as, '--run-dir', this.runDirectoryOf(name)]
     const ring = isInRing ? ['--ml-bindaddr', address] : []
     const key = secret === undefined ? [] : ['--ml-secret-key-path', secret]
     return [...NARROW, ...launcher, 'speaker', '--manifests', this.manifests, ...place, ...ring, ...key]

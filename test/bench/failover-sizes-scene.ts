@@ -9,18 +9,20 @@ import { run } from '../../lab/command.ts'
 import { monotonicMs } from '../../lab/failover-record.ts'
 import { FailoverScene } from '../../lab/failover-scene.ts'
 import { sandboxDirectory, settleIn } from '../../lab/sandbox.ts'
+import { until } from '../../lab/wait.ts'
+import { askLocal } from '../../src/programs/listeners/ask-local.ts'
+import type { MembersDocument } from '../../src/programs/speaker/ring/memberlist-debug.ts'
 import { watchPeers } from '../../src/programs/speaker/ring/watch-peers.ts'
 import { Prober } from '../lab/failover-prober.ts'
 import { OWNER } from './failover-stage.ts'
 
 export type SizesPlan = Readonly<{ launcher: string; sizes: readonly number[]; crashes: number }>
 /** Milliseconds until another node answered: of each crash at each size, and when the watchers died, too. */
-export type SizesOutcome = Readonly<{ crashes: readonly (readonly number[])[]; withWatchersMs: number }>
+export type SizesOutcome = Readonly<{ crashes: readonly (readonly number[])[]; withWatchers: readonly number[] }>
 
-/** Speakers that start together. More would take the processors from those that run. */
-const AT_ONCE = 4
-/** The watches of a speaker that has started are up by then. */
-const QUIET_MS = 1500
+const PATIENCE_MS = 60_000
+/** Each look costs the speaker an election for each address. */
+const LOOK_MS = 100
 
 const { launcher, sizes, crashes }: SizesPlan = JSON.parse(process.argv[2] ?? '')
 const directory = sandboxDirectory()
@@ -37,17 +39,32 @@ const prober = new Prober(scene.host('client'), scene.addresses.slice(0, 1), 10_
 await prober.ready()
 const running = new Set<string>()
 
+/** Resolves when the speaker of the node counts on all that run, and its watches are up. */
+async function whole(node: string): Promise<void> {
+  const watched = watchPeers(node, [...running])
+  const isWhole = async () => {
+    await sleep(LOOK_MS)
+    const answer = await askLocal({ program: 'speaker', runDirectory: scene.runDirectoryOf(node) }, 'members')
+    const { announcing = [], members }: MembersDocument = JSON.parse(answer)
+    const up = members.filter(({ name, watch }) => watch === 'up' && watched.includes(name))
+    return (announcing.length === running.size && up.length === watched.length) || undefined
+  }
+  await until(isWhole, () => `The ring of ${running.size} is not whole. ${scene.speaker(node).describe()}`, PATIENCE_MS)
+}
+
 /** Fills the ring up to this size, and kills these speakers. Returns the time until another one answers. */
 async function kill(victims: readonly string[], size: number): Promise<number> {
-  const missing = nodes.slice(0, size).filter((node) => !running.has(node))
-  while (missing.length > 0) await Promise.all(missing.splice(0, AT_ONCE).map((node) => scene.start(node)))
-  for (const node of nodes.slice(0, size)) running.add(node)
-  await sleep(QUIET_MS)
+  // One after another: speakers that get no processor for a moment take each other for dead, which costs still more.
+  for (const node of nodes.slice(0, size).filter((one) => !running.has(one))) {
+    await scene.start(node)
+    running.add(node)
+  }
+  for (const node of victims) await whole(node)
   await prober.settled(scene.macOf(OWNER))
   const startedMs = monotonicMs()
   for (const node of victims) scene.speaker(node).signal('SIGKILL')
   for (const node of victims) running.delete(node)
-  const answeredMs = await prober.takeOvers(scene.macOf(OWNER), startedMs, 60_000)
+  const answeredMs = await prober.takeOvers(scene.macOf(OWNER), startedMs, PATIENCE_MS)
   return Math.max(...answeredMs) - startedMs
 }
 
@@ -57,8 +74,10 @@ for (const size of sizes) {
   while (ofSize.length < crashes) ofSize.push(await kill([OWNER], size))
   times.push(ofSize)
 }
-const withWatchersMs = await kill([OWNER, ...watchPeers(OWNER, nodes)], nodes.length)
+// In a small ring, all watch the owner.
+const victims = [OWNER, ...watchPeers(OWNER, nodes)]
+const withWatchers = victims.length < nodes.length ? [await kill(victims, nodes.length)] : []
 await prober.stop()
 await scene.dismantle()
 process.channel?.unref()
-process.stdout.write(JSON.stringify({ crashes: times, withWatchersMs } satisfies SizesOutcome))
+process.stdout.write(JSON.stringify({ crashes: times, withWatchers } satisfies SizesOutcome))

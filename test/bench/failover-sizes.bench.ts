@@ -7,7 +7,8 @@ import { allOf, bundledLauncher } from './failover-run.ts'
 import type { SizesOutcome, SizesPlan } from './failover-sizes-scene.ts'
 import { type Figure, median } from './figure.ts'
 
-const SIZES = [3, 10, 34]
+/** On its way to 34, the ring has 32 speakers that all watch each other. They need most of a core. */
+const SIZES = forExtent({ test: [3, 10], bench: [3, 10, 34], record: [3, 10, 34] })
 
 export async function bench(): Promise<readonly Figure[]> {
   const crashes = forExtent({ test: 1, bench: 3, record: 9 })
@@ -19,11 +20,9 @@ export async function bench(): Promise<readonly Figure[]> {
       const name = `failover: one of ${SIZES[at]} speakers is killed, another answers, p50`
       return { name, value: median(times), unit: 'ms', bound: 450, note: allOf(times) }
     }),
-    {
-      name: `failover: one of ${SIZES.at(-1)} speakers is killed with all that watch it, another answers`,
-      value: outcome.withWatchersMs,
-      unit: 'ms',
-      bound: 3000,
-    },
+    ...outcome.withWatchers.map((value) => {
+      const name = `failover: one of ${SIZES.at(-1)} speakers is killed with all that watch it, another answers`
+      return { name, value, unit: 'ms', bound: 3000 }
+    }),
   ]
 }

@@ -18,4 +18,9 @@ test('a node crashes together with all that watch it: others answer within 2 s, 
   assert.ok(lost.end().nobodyMs <= 2_000, `${lost.nobodyMs} ms`)
   assert.deepEqual([dying.length, lost.severalMs, kept.end().changes, cluster.said('accused')], [7, 0, 0, 0])
   assert.ok(cluster.isOwnedOnce())
+
+  // In a ring of this size, the others plan only the Services that the returning node touches.
+  const back = await cluster.restart(names.indexOf(victim.name))
+  await cluster.advance(1_000)
+  assert.deepEqual([cluster.ownerOf(cluster.ips[0] ?? '').name, cluster.notOwnedOnce()], [back.name, []])
 })

@@ -59,7 +59,7 @@ function ipOf(last: number) {
 /** Plain ones, with a health check, and with Pods on few or many nodes or on none. */
 function servicesAmong(names: readonly string[], count: number): Known[] {
   return Array.from({ length: count }, (_, at) => {
-    const pods = [null, null, null, names.slice(at % 7, (at % 7) + 2), names.slice(2), []][at % 6]
+    const pods = [null, null, null, names.slice(at % 5, (at % 5) + 3), names.slice(2), []][at % 6]
     const annotations = at % 6 === 1 ? { 'metallb.io/healthCheckNodePort': '8080' } : {}
     const fields = { key: `default/web-${at}`, ips: [`10.0.${at >> 8}.${at & 255}`], annotations }
     const asked = service({ ...fields, externalTrafficPolicy: pods ? 'Local' : 'Cluster' })
@@ -94,65 +94,74 @@ function follower(question: (known: Known, site: Site) => unknown, services: rea
   }
 }
 
-const CHANGES = {
-  plain: {},
-  starting: { announces: false },
-  drained: { drained: true },
-  mute: { mute: true },
-  unheard: { unheard: true },
-  far: { networks: [] },
-  lacking: { lacking: new Set(['eth1']) },
-  failing: { gates: new Map([['8080/', 'failing']]) },
-  passing: { gates: new Map([['8080/', 'passing']]) },
-  waits: { seniority: { turn: 3, waits: true } },
-  early: { seniority: { turn: 0, waits: false } },
-} as const satisfies Record<string, Partial<Metadata>>
-const STATES = [...Object.entries(CHANGES), ['dead'], ['dead'], ['plain', {}], ['plain', {}], ['metallb']] as const
+/** What a member tells, as far as it differs from the usual. */
+type State = Partial<Metadata> | 'dead' | 'metallb'
 
-/** Steps change one of the first nodes, so that they often meet the same one. All others are as `rest` says. */
-function histories(names: readonly string[]) {
-  const change = fc.tuple(fc.constantFrom(...names.slice(0, 9)), fc.constantFrom(...STATES))
+const checked = (state: 'passing' | 'failing') => ({ gates: new Map([['8080/', state]] as const) })
+const turn = (at: number, waits: boolean) => ({ seniority: { turn: at, waits } })
+
+/** Few states each, so that those meet which matter together. The first one is that of the members that never change. */
+const THEMES: readonly (readonly [Partial<Metadata>, ...State[]])[] = [
+  [{}, {}, 'dead', { announces: false }],
+  [{ mute: true }, {}, {}, 'dead', { networks: [] }, { lacking: new Set(['eth1']) }],
+  [{ mute: true }, { drained: true }, { drained: true }, { unheard: true }, {}, 'dead'],
+  [{ mute: true }, { drained: true }, {}, 'metallb', 'metallb', 'dead'],
+  [{ mute: true, ...turn(9, false) }, turn(0, false), turn(1, true), turn(2, false), turn(2, true), 'dead'],
+  [{ networks: [] }, checked('passing'), checked('failing'), { drained: true }, 'dead'],
+]
+
+/** A few players change. Advertisements select all nodes, the players, or two other players. */
+function histories(names: readonly string[], players: readonly string[], states: readonly State[]) {
+  const state = fc.constantFrom(...states)
+  const change = fc.tuple(fc.constantFrom(...players), state)
   return fc.record({
-    steps: fc.array(fc.array(change, { minLength: 1, maxLength: 2 }), { minLength: 8, maxLength: 8 }),
-    rest: fc.constantFrom<Partial<Metadata>>({}, {}, CHANGES.far, CHANGES.mute, CHANGES.drained, CHANGES.waits),
-    hasFailback: fc.constantFrom(false, false, true),
-    preferred: fc.subarray(names.slice(0, 4)),
-    selected: fc.constantFrom(names, names, names.slice(1, 4)),
-    protocol: fc.constantFrom('l2', 'l2', 'bgp'),
+    first: fc.tuple(...players.map((one) => fc.tuple(fc.constant(one), state))),
+    steps: fc.array(fc.array(change, { minLength: 1, maxLength: 2 }), { minLength: 10, maxLength: 10 }),
+    preferred: fc.subarray(players.slice(0, 3), { maxLength: 1 }),
+    selected: fc.constantFrom(names, players, players, players.slice(1, 3)),
+    isRouted: fc.constantFrom(false, false, true),
+  })
+}
+
+/** Our own node is always among the speakers. */
+function membersOf(states: ReadonlyMap<string, State>): RingMember[] {
+  return [...states].flatMap(([name, state]): RingMember[] => {
+    if (typeof state !== 'string')
+      return [{ name, metadata: { ...PLAIN, ...state, ...(name === 'n0' && { announces: true }) } }]
+    if (name === 'n0') return [{ name, metadata: { ...PLAIN, ...turn(2, false) } }]
+    return state === 'dead' ? [] : [{ name, metadata: null }]
   })
 }
 
 for (const [name, question] of Object.entries(QUESTIONS)) {
+  const needsRoutes = name === 'bgp' || name === 'reports'
+
   test(`${name}: after any changes of the ring, the answers that were kept are those of a new speaker`, () => {
-    // The search has its short cut above 64 nodes.
-    const names = namesUpTo(name === 'search' ? 76 : 26)
-    const services = servicesAmong(names, 30)
-    const property = fc.property(histories(names), ({ steps, rest, hasFailback, preferred, selected, protocol }) => {
-      const scores = new Map(preferred.map((one) => [one, 1]))
-      const isRouted = protocol === 'bgp' || name === 'bgp' || name === 'reports'
-      const routed = { bgp: [bgpAd(selected)], peers: [peer('router', names)] }
-      const ads = isRouted ? routed : { l2: [l2Ad(selected, { scores, interfaces: ['eth1'] })] }
-      const follow = follower(question, services, { nodes: names.map((one) => node(one)), ...ads })
-      const usual = { ...PLAIN, ...(hasFailback && { seniority: { turn: 4, waits: false } }) }
-      const members = new Map<string, Metadata | null>(names.map((one, at) => [one, { ...usual, ...(at > 8 && rest) }]))
-      for (const step of [[], ...steps]) {
-        for (const [one, [state, fields]] of step) {
-          if (one === 'n0' && (!fields || state === 'starting')) continue
-          if (state === 'dead') members.delete(one)
-          else members.set(one, fields ? { ...usual, ...fields } : null)
+    // The search has its short cut above 64 nodes, where it looks for eight that come before its own.
+    const [names, players] = name === 'search' ? [namesUpTo(78), namesUpTo(13)] : [namesUpTo(23), namesUpTo(6)]
+    const services = servicesAmong(names, 18)
+    for (const theme of THEMES) {
+      const property = fc.property(fc.noBias(histories(names, players, theme)), (history) => {
+        const { first, steps, preferred, selected, isRouted } = history
+        const routed = { bgp: [bgpAd(selected)], peers: [peer('router', names)] }
+        const l2 = [l2Ad(selected, { scores: new Map(preferred.map((one) => [one, 1])), interfaces: ['eth1'] })]
+        const ads = isRouted || needsRoutes ? routed : { l2 }
+        const follow = follower(question, services, { nodes: names.map((one) => node(one)), ...ads })
+        const states = new Map<string, State>(names.map((one) => [one, theme[0]]))
+        for (const step of [first, ...steps]) {
+          for (const [one, state] of step) states.set(one, state)
+          const { answers, fresh } = follow(membersOf(states))
+          assert.deepEqual(answers, fresh())
         }
-        const { answers, fresh } = follow([...members].map(([one, metadata]) => ({ name: one, metadata })))
-        assert.deepEqual(answers, fresh())
-      }
-    })
-    fc.assert(property, { numRuns: name === 'search' ? 6 : 15 })
+      })
+      fc.assert(property, { numRuns: name === 'layer2' ? 20 : name === 'search' ? 3 : 6 })
+    }
   })
 
   test(`${name}: a speaker among 200 that goes and comes touches few Services`, () => {
     const names = namesUpTo(200)
     const services = servicesAmong(names, 300).filter(({ endpoints }) => endpoints.length === 1)
-    const isRouted = name === 'bgp' || name === 'reports'
-    const ads = isRouted ? { bgp: [bgpAd(names)], peers: [peer('router', names)] } : { l2: [l2Ad(names)] }
+    const ads = needsRoutes ? { bgp: [bgpAd(names)], peers: [peer('router', names)] } : { l2: [l2Ad(names)] }
     const follow = follower(question, services, { nodes: names.map((one) => node(one)), ...ads })
     const all = names.map((one) => ({ name: one, metadata: PLAIN }))
     const [first, ...later] = [all, all.toSpliced(1, 1), all].map((members) => follow(members).asked)
