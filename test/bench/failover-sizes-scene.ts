@@ -46,7 +46,7 @@ async function whole(node: string): Promise<void> {
     await sleep(LOOK_MS)
     const answer = await askLocal({ program: 'speaker', runDirectory: scene.runDirectoryOf(node) }, 'members')
     const { announcing = [], members }: MembersDocument = JSON.parse(answer)
-    const up = members.filter(({ name, watch }) => watch === 'up' && watched.includes(name))
+    const up = [...members].filter(({ name, watch }) => watch === 'up' && watched.includes(name))
     return (announcing.length === running.size && up.length === watched.length) || undefined
   }
   await until(isWhole, () => `The ring of ${running.size} is not whole. ${scene.speaker(node).describe()}`, PATIENCE_MS)
