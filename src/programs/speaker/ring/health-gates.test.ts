@@ -191,6 +191,16 @@ test('without the annotation only the port of kube-proxy is probed', async () =>
   gates.close()
 })
 
+test('a speaker that may not probe a port still plans again when others tell of it, as during a rollout of the flag', () => {
+  const { gates } = rig({ probesAnyPort: false })
+  for (const key of ['a/web', 'a/gone']) gates.planned(notOurs(key))
+  gates.planned(notOurs('a/other', { port: 9090, path: '/' }))
+  gates.planned(gone('a/gone'))
+  gates.heard(passed('8080/'))
+  assert.deepEqual(gates.takeRechecked(), ['a/web'])
+  gates.close()
+})
+
 test('300 ports of one namespace hang: those of another are probed on time', async () => {
   const { gates, ready, clock, hanging, probes } = rig()
   for (let port = 20_000; port < 20_300; port++) {
