@@ -48,6 +48,8 @@ export class HealthGates {
   readonly #options: HealthGatesOptions
   /** Service → what it asks for. */
   readonly #wishes = new Map<string, Wish>()
+  /** Service → a gate that this node may not probe. Others may, while the flag is rolled out, and their states count in plans. */
+  readonly #unprobed = new Map<string, GateKey>()
   readonly #shares = new GateShares()
   /** The gates that are probed and told to the ring. */
   #chosen: readonly GateKey[] = []
@@ -84,6 +86,8 @@ export class HealthGates {
   /** Takes a Service after it was planned. */
   planned({ key, uid, gate: asked, l2 }: Planned): void {
     const gate = asked && (this.#options.probesAnyPort || asked.path === '/healthz') ? gateKey(asked) : null
+    if (asked && !gate) this.#unprobed.set(key, gateKey(asked))
+    else this.#unprobed.delete(key)
     const before = this.#wishes.get(key)
     if (!gate && !before) return
     if (gate) this.#wishes.set(key, { gate, announces: l2?.announce ?? false, uid })
@@ -102,8 +106,10 @@ export class HealthGates {
     this.#tally = tally
     for (const gate of this.#chosen) if (tally.isPassed(gate)) this.#everPassed.add(gate)
     for (const service of this.#ignored) this.#warn(service)
-    for (const gate of tally.takeChanged())
-      for (const service of this.#shares.servicesOf(gate)) this.#rechecked.add(service)
+    const changed = new Set(tally.takeChanged())
+    if (changed.size === 0) return
+    for (const gate of changed) for (const service of this.#shares.servicesOf(gate)) this.#rechecked.add(service)
+    for (const [service, gate] of this.#unprobed) if (changed.has(gate)) this.#rechecked.add(service)
   }
 
   /** Services whose gate has had another result since the last call. */
