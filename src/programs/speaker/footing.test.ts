@@ -174,8 +174,11 @@ test('a node that is being deleted sends its routes again when the only other no
   const names = namesUpTo(20)
   const nodes = names.map((one) => ({ ...node(one), leaving: one === 'n0' ? ('deleted' as const) : null }))
   const sketch = { nodes, bgp: [bgpAd(['n0', 'n1'])], peers: [peer('router', names)] }
-  const announces = ({ service: asked, endpoints }: Known, site: Site) => planBgp(asked, endpoints, site).announce
-  const follow = follower(announces, servicesAmong(names, 1), sketch)
+  const follow = follower(
+    (one, site) => planBgp(one.service, one.endpoints, site).announce,
+    servicesAmong(names, 1),
+    sketch,
+  )
   for (const unheard of [false, true, false]) {
     const members = names.map((one) => ({ name: one, metadata: { ...PLAIN, unheard: unheard && one === 'n1' } }))
     assert.deepEqual(follow(members).answers, [unheard])

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Keeps what the answers about each Service rest on (plan/grounds.ts), and finds the Services that a change of the ring touches. */
+import { isDeepStrictEqual } from 'node:util'
 import { ALL_NODES, type Ground, type GroundTest, hasGrounds } from '../../plan/grounds.ts'
 import type { Site, World } from '../../plan/world.ts'
 
@@ -33,6 +34,9 @@ export class Footing {
 
   /** The Services whose answers may differ between two worlds that differ in the nodes `changed`; null: all Services. */
   touched(changed: ReadonlySet<string>, before: World, now: World): readonly string[] | null {
+    // The ring does not know that our Node is leaving, and so needs to hear of sessions as a drained node does.
+    const isLeaving = Boolean(now.model.nodes.get(this.#node)?.leaving)
+    if (isLeaving && !isDeepStrictEqual(before.unheard, now.unheard)) return null
     if (changed.size === 0) return []
     if (!hasGrounds(before) || !hasGrounds(now) || changed.has(this.#node) || changed.size > MOST_CHANGED) return null
     const keys: string[] = []
