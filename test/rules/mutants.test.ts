@@ -6,8 +6,9 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { RULES } from '../worlds/rules.ts'
 
+const sourceOf = (file: string) => readFileSync(join(import.meta.dirname, '../..', file), 'utf8')
+
 test('each mutant of test/worlds/ finds its line in the source, once', () => {
-  const sourceOf = (file: string) => readFileSync(join(import.meta.dirname, '../..', file), 'utf8')
   const lost = RULES.filter(({ mutant }) => sourceOf(mutant.file).split(mutant.find).length !== 2)
   assert.deepEqual(
     lost.map(({ id, mutant }) => `${id}: ${mutant.file}: ${mutant.find}`),
