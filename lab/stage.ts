@@ -35,15 +35,12 @@ export type Stage = Readonly<{
   uplinks: readonly Uplink[]
   /** Each node has the program `connections`, and its speaker runs with --connections=find. */
   finds: boolean
-  /** More flags for each speaker. */
-  flags: readonly string[]
 }>
 
 export type StageOptions = Readonly<{
   broken?: Breakable | undefined
   routers?: UplinkKind | undefined
   finds?: boolean
-  flags?: readonly string[]
 }>
 
 const ROOT = join(import.meta.dirname, '..')
@@ -60,7 +57,7 @@ const READY_MS = 20_000
 /** Builds everything, with one component switched off if asked. Resolves when all that is on is ready. */
 export async function buildStage(
   directory: string,
-  { broken, routers, finds = false, flags = [] }: StageOptions = {},
+  { broken, routers, finds = false }: StageOptions = {},
 ): Promise<Stage> {
   const manifests = join(directory, 'manifests')
   mkdirSync(manifests)
@@ -74,7 +71,7 @@ export async function buildStage(
   const neighbors = new Neighbors(client)
   const controller = new Program({ name: 'controller', command: controllerCommand(manifests) }, directory)
   if (finds) for (const host of nodes) connectionsOn(host, directory)
-  const speakers = nodes.map((host) => speakerOn(host, { directory, manifests, finds, flags }))
+  const speakers = nodes.map((host) => speakerOn(host, { directory, manifests, finds }))
   const backends = nodes.map(
     (host) => new Program({ name: `pods-${host.name}`, host, command: podsCommand(pods, host) }, directory),
   )
@@ -85,7 +82,7 @@ export async function buildStage(
   if (broken === 'responder') for (const speaker of speakers) speaker.signal('SIGSTOP')
   if (broken === 'sessions') await Promise.all(nodes.map((node) => node.run(['nft', '-f', '-'], NO_SESSIONS)))
   if (broken !== 'forwarding') startForwarding(nodes, manifests)
-  return { directory, manifests, client, nodes, neighbors, controller, speakers, uplinks, finds, flags }
+  return { directory, manifests, client, nodes, neighbors, controller, speakers, uplinks, finds }
 }
 
 /** Speakers that start together are ready a moment before they have heard that from each other. Then two would announce. */
@@ -111,10 +108,10 @@ export async function reviveSpeakers({ nodes, speakers, ...place }: Stage): Prom
 
 function speakerOn(
   host: Host,
-  { directory, manifests, finds, flags }: Pick<Stage, 'directory' | 'manifests' | 'finds' | 'flags'>,
+  { directory, manifests, finds }: Pick<Stage, 'directory' | 'manifests' | 'finds'>,
 ): Program {
   const finding = finds ? ['--connections=find', `--connections-socket=${socketOf(host, directory)}`] : []
-  const command = [...speakerCommand(manifests, host), ...finding, ...flags]
+  const command = [...speakerCommand(manifests, host), ...finding]
   return new Program({ name: `speaker-${host.name}`, host, command }, directory)
 }
 

@@ -28,8 +28,7 @@ const directory = sandboxDirectory()
 assert(directory, 'this file is run by logs.test.ts, in a sandbox')
 await settleIn()
 process.channel?.unref() // the launcher may wait for us, not we for it
-// A speaker that a busy machine stops for 0.4 s counts as dead. That fail-over would add lines to the logs.
-const stage = await buildStage(directory, { flags: ['--l2-watch-interval=5s'] })
+const stage = await buildStage(directory)
 const tools = join(directory, 'tools')
 mkdirSync(tools)
 writeFileSync(join(tools, 'kubectl'), standIn())
@@ -101,5 +100,5 @@ test('the same with kubectl alone', async () => {
     'serviceWithdrawn',
     'serviceWithdrawn',
   ]
-  assert.deepEqual(events.toSorted(), told, lines.join('\n'))
+  assert.deepEqual(events.toSorted(), told)
 })
