@@ -100,5 +100,5 @@ test('the same with kubectl alone', async () => {
     'serviceWithdrawn',
     'serviceWithdrawn',
   ]
-  assert.deepEqual(events.toSorted(), told)
+  assert.deepEqual(events.toSorted(), told, lines.join('\n'))
 })

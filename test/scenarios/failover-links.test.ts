@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { fromHex } from '../../src/lib/bytes.ts'
-import { type LinkSketch, SpeakerCluster } from '../sim/speaker-node-cluster.ts'
+import { type LinkSketch, SpeakerCluster, serviceObjects } from '../sim/speaker-node-cluster.ts'
 import { PlainMember, ranking } from '../sim/speaker-node-plain.ts'
 
 const ALL = ['node0', 'node1', 'node2']
@@ -48,6 +48,19 @@ test('no node has an address in the network of the pool: all are elected', async
   const cluster = await SpeakerCluster.of({ nodes: 3, services: 12 }, { links: links() })
   for (const node of cluster.nodes) cluster.plug(node, links({ addresses: [] }))
   await cluster.advance(20)
+  assertElectedAmong(cluster, ALL)
+})
+
+test('a new pool in a network of all nodes: no node takes itself for the only one there', async () => {
+  const dmz = { addresses: [{ address: '10.30.255.1', prefixBits: 16 }] }
+  const cluster = await SpeakerCluster.of({ nodes: 3, services: 0 }, { links: links(dmz) })
+  cluster.ips.push('10.30.0.1', '10.30.0.2')
+  for (const each of cluster.ips.flatMap((ip) => serviceObjects(ip))) cluster.api.put(each)
+  const metadata = { name: 'dmz', namespace: 'metallb-system', labels: {}, annotations: {} }
+  const spec = { addresses: ['10.30.0.0/24'] }
+  cluster.api.put({ apiVersion: 'metallb.io/v1beta1', kind: 'IPAddressPool', metadata, spec })
+  const isDoubled = () => cluster.ips.some((ip) => cluster.answering(ip).length > 1)
+  assert.equal(await cluster.until(isDoubled, 1_000), false)
   assertElectedAmong(cluster, ALL)
 })
 
