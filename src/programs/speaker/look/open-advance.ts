@@ -13,9 +13,9 @@ export function openAdvance(parts: Reported, tell: AdvanceOptions['tell']): Adva
   const { services, view } = speaker
   const { node, configuration } = view
   const settings = kept(nodeSettings, clock)
-  const networks = ({ nodes }: Model) => {
+  const networks = (model: Model) => {
     const plugged = [...localLinks(links.list(), excludeInterfaces).values()].filter(isPlugged)
-    return networksToTell({ node, nodes, links: plugged, ring: membership?.view() ?? null }, settings)
+    return networksToTell({ node, model, links: plugged, ring: membership?.view() ?? null }, settings)
   }
   const advance = new Advance({ model: () => configuration.model, services, networks, stations, tell, clock })
   speaker.observe({ planned: ({ key }) => advance.planned(key), problems: () => advance.configured() })

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { NAMESPACE, node } from '../../../../test/model/objects.ts'
+import { NAMESPACE, node, pool } from '../../../../test/model/objects.ts'
 import { ETH0 } from '../../../../test/scenarios/peering-world.ts'
 import { parseCidr } from '../../../lib/prefix.ts'
 import { draftModel } from '../../../model/load.ts'
@@ -21,8 +21,9 @@ function told(name: keyof typeof ADDRESSES, { live = ['a', 'b', 'c'], metallb = 
   const addresses = [ADDRESSES[name], '10.9.0.5', '10.9.0.6'].map((address) => ({ address, prefixBits: 24 }))
   const networks = new NodeNetworks(new Map(withPool.map((one) => [one, [parseCidr('10.9.0.0/24') ?? assert.fail()]])))
   const ring = { speakers: new Set(live), unaware: new Set(metallb), networks }
-  const { nodes } = draftModel(NODES, { namespace: NAMESPACE }).model
-  return networksToTell({ node: name, nodes, links: [{ ...ETH0, addresses }], ring }, () => SETTINGS)
+  const pools = withPool.length > 0 ? [pool('lan', ['10.9.0.128/25'])] : []
+  const { model } = draftModel([...NODES, ...pools], { namespace: NAMESPACE })
+  return networksToTell({ node: name, model, links: [{ ...ETH0, addresses }], ring }, () => SETTINGS)
 }
 
 const CASES: readonly (readonly [string, keyof typeof ADDRESSES, Ring, readonly string[]])[] = [

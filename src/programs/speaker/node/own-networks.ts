@@ -4,11 +4,12 @@ import { type Link, networksOf } from '../../../lib/net.ts'
 import { type Cidr, contains } from '../../../lib/prefix.ts'
 import type { Model } from '../../../model/model.ts'
 import { type KnownNetwork, knownNetwork, MOST_NETWORKS } from '../../../model/network.ts'
+import { isInNetwork } from '../../../model/pool.ts'
 import type { RingView } from '../ring/ring-view.ts'
 
 export type NetworkScene = Readonly<{
   node: string
-  nodes: Model['nodes']
+  model: Pick<Model, 'nodes' | 'pools'>
   /** The links that Layer 2 may use, and that have a carrier. */
   links: readonly Link[]
   /** Null without a member list: then no speaker knows whether another one lives, and each tells of its networks. */
@@ -23,11 +24,12 @@ export type NodeSettings = Readonly<{ gateways: readonly string[]; nameServers: 
  * for a network with a pool the ring. Any other network, such as one that waits for its pool, is left to the very first
  * speaker.
  */
-export function firstIn({ node, nodes, links, ring }: NetworkScene): readonly Cidr[] {
+export function firstIn({ node, model: { nodes, pools }, links, ring }: NetworkScene): readonly Cidr[] {
   const earlier = [...(ring?.speakers ?? [])].filter((name) => name < node && !ring?.unaware.has(name))
   const isOurs = (network: Cidr) => {
+    const hasPool = pools.some((pool) => isInNetwork(pool, network))
     const isIn = (name: string) =>
-      nodes.get(name)?.addresses.some((ip) => contains(network, ip)) || ring?.networks.has(name, network)
+      nodes.get(name)?.addresses.some((ip) => contains(network, ip)) || (hasPool && ring?.networks.has(name, network))
     return earlier.length === 0 || (isIn(node) && !earlier.some(isIn))
   }
   return networksOf(links).filter(isOurs).slice(0, MOST_NETWORKS)

@@ -2,6 +2,7 @@
 /** What a speaker tells the ring about the interfaces of its node, so that all speakers know where clients can reach it. */
 import { isPlugged } from '../../../l2/scan.ts'
 import { type Link, networksOf } from '../../../lib/net.ts'
+import type { Cidr } from '../../../lib/prefix.ts'
 import type { Model } from '../../../model/model.ts'
 import { isInNetwork, type Pool } from '../../../model/pool.ts'
 import type { Metadata } from './ring-metadata.ts'
@@ -16,8 +17,8 @@ export function advertisedIn({ l2ByPool, pools }: Model): Advertised {
 }
 
 /**
- * `local`: the links that Layer 2 may use, by name. Carriers and networks that concern no advertisement are left out,
- * because all speakers plan all Services again when one of them changes.
+ * `local`: the links that Layer 2 may use, by name. Carriers that concern no advertisement are left out. Networks are told
+ * before they have a pool: each speaker hears of a new pool before it hears the others, and would be alone in its network.
  */
 export function ownLinks(
   local: ReadonlyMap<string, Link>,
@@ -25,11 +26,12 @@ export function ownLinks(
 ): Pick<Metadata, 'lacking' | 'unplugged' | 'networks' | 'macs'> {
   const links = [...local.values()]
   const networks = networksOf(links.filter(isPlugged))
+  const hasPool = (network: Cidr) => pools.some((pool) => isInNetwork(pool, network))
   return {
     lacking: named.difference(local),
     unplugged: named.intersection(new Set(links.flatMap(({ name, carrier }) => (carrier ? [] : [name])))),
-    networks: networks.filter((network) => pools.some((pool) => isInNetwork(pool, network))),
-    // The last ones may not fit into the metadata, and answers mostly come from links with an address.
+    // The last ones of each list may not fit into the metadata. Answers mostly come from links with an address.
+    networks: [...new Set([...networks.filter(hasPool), ...networks])],
     macs: [...new Set([links.filter(({ addresses }) => addresses.length > 0), links].flatMap(macsOf))],
   }
 }

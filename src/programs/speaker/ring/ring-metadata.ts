@@ -60,7 +60,7 @@ export type Metadata = Readonly<{
   /** Names of interfaces without a carrier. */
   unplugged: ReadonlySet<string>
   /**
-   * The networks of pools in which the node has an address, on an interface with a carrier; none has the full length.
+   * The networks in which the node has an address, on an interface with a carrier; none has the full length.
    * Null: an older speaker, whose election knows no carriers, no networks and no taint out-of-service.
    */
   networks: readonly Cidr[] | null
