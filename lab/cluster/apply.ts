@@ -56,9 +56,14 @@ export async function applyCrds(client: ApiClient): Promise<void> {
 
 /** Deletes those that are there, one after the other, and with them all their objects; resolves when nothing is left. */
 export async function removeCrds(client: ApiClient): Promise<void> {
-  const names = readManifests(CRDS).map(({ metadata }) => metadata.name)
-  for (const name of names) await client.send('DELETE', `${DEFINITIONS}/${name}`)
-  for (const name of names) {
+  const crds = readManifests(CRDS)
+  for (const crd of crds) {
+    const path = `${DEFINITIONS}/${crd.metadata.name}`
+    if ((await client.send('GET', path)).status === 404) continue
+    await served(client, crd) // after a restart of the API server, nobody may have read its objects yet
+    await client.send('DELETE', path)
+  }
+  for (const { name } of crds.map(({ metadata }) => metadata)) {
     await observed(client, { path: DEFINITIONS, name }, (crd) => crd === undefined, `CRD ${name} is gone`)
   }
 }
