@@ -81,7 +81,7 @@ for (const [index, mode] of (['nftables', 'iptables'] as const).entries()) {
 
 test('status counts the connections that were found, and explain says how', async () => {
   await pluginSays(/^CONNECTIONS +kept on 3 of 3 nodes, [1-9]\d* found on another node$/m, 'status')
-  await pluginSays(/kept for TCP: a node asks the nodes that answered/, 'explain', 'service', 'default/lan-local')
+  await pluginSays(/kept for TCP: a node asks the former owners/, 'explain', 'service', 'default/lan-local')
 })
 
 test('an upgrade replaces all speakers', async (t) => {
