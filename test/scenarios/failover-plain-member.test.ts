@@ -124,3 +124,17 @@ test('ours crashes and starts again: nobody counts on it before it answers', asy
   assert.equal(record.end().nobodyMs, 0)
   assert.ok(cluster.isOwnedOnce())
 })
+
+test('ours replaces the last of the others before its end is noticed: no address moves away and back', async () => {
+  const [cluster, plain] = await mixed(6)
+  const theirs = cluster.ips.filter((ip) => plain.answers(ip))
+  plain.halt()
+  cluster.network.kill(plain.address)
+  await cluster.advance(1_000)
+  const ours = await cluster.add(2)
+  const isTaken = () => theirs.some((ip) => cluster.answering(ip).some((name) => name !== ours.name))
+  const starting = ours.speaker.start()
+  assert.equal(await cluster.until(isTaken, 3_000), false)
+  await cluster.awaited(starting)
+  assert.deepEqual(cluster.ownedBy(ours), theirs)
+})
