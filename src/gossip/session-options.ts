@@ -70,7 +70,9 @@ export type Gossip = Readonly<{
   listen(listener: GossipListener): void
   /** Whether no other member can hear of this one yet. */
   isHidden: boolean
-  /** Ends that, and tells the known members at once. */
+  /** While hidden: the metadata of an earlier member with our name that the others still take for alive; else null. */
+  predecessor: Uint8Array | null
+  /** Ends the hiding, and tells the known members at once. */
   appear(): void
   /** Exchanges all known states with these members at the same time. Returns how many answered. Never rejects. */
   join(peers: readonly SocketAddress[]): Promise<number>

@@ -6,7 +6,7 @@ import type { Datagrams, SocketAddress } from '../lib/sockets.ts'
 import { supervise } from '../lib/supervise.ts'
 import { Awareness } from './awareness.ts'
 import { Exchange } from './exchange.ts'
-import { addressText, type Member, socketOf, stateOf, viewOf } from './member.ts'
+import { addressText, isDeadOrLeft, type Member, socketOf, stateOf, viewOf } from './member.ts'
 import { Members, pushPullEveryMs } from './members.ts'
 import { type Effect, type News, SwimMembership } from './membership.ts'
 import { GOSSIP_DROPS, type GossipMessage, type RemoteState } from './messages.ts'
@@ -34,6 +34,7 @@ export class Participant {
   readonly drops = zeroCounts(GOSSIP_DROPS)
   received = 0
   isHidden: boolean
+  predecessor: Uint8Array | null = null
   listener: GossipListener | null = null
   readonly #options: GossipOptions
   readonly #envelope: Envelope
@@ -167,7 +168,9 @@ export class Participant {
    */
   #merge(states: readonly RemoteState[]): void {
     const { size, self } = this.members
-    const isKnownToAll = size === 1 && states.length > MOST_REPEATED && states.some(({ name }) => name === self.name)
+    const own = states.find(({ name }) => name === self.name)
+    if (own && this.isHidden) this.predecessor = isDeadOrLeft(own) ? null : Uint8Array.from(own.meta)
+    const isKnownToAll = size === 1 && states.length > MOST_REPEATED && own !== undefined
     const effects = this.membership.merge(states, this.#options.clock.monotonicMs())
     this.carryOut(effects.filter((effect) => !(isKnownToAll && effect.type === 'spread' && effect.about !== self.name)))
   }

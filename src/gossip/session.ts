@@ -53,6 +53,10 @@ class Session implements Gossip {
     return this.#participant.isHidden
   }
 
+  get predecessor(): Uint8Array | null {
+    return this.#participant.predecessor
+  }
+
   appear(): void {
     this.#participant.appear()
   }

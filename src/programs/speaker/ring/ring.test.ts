@@ -69,6 +69,7 @@ async function rig({ watched = true } = {}) {
   const gossip: Gossip = {
     local: at(1),
     isHidden: false,
+    predecessor: null,
     appear: () => note('appear'),
     listen: (listener) => void (hooks.gossip = listener),
     members: () => world.members,

@@ -177,9 +177,11 @@ export class Ring {
   /**
    * Lets the others hear of this speaker, which has only listened so far. MetalLB's speakers give up addresses as soon as
    * they hear of a member, so beside them this waits until we answer. Ours wait for `announces` in the metadata.
+   * This also waits while they count on MetalLB's speaker of this node, or its addresses would move away and back.
    */
   async #appear(): Promise<void> {
-    const mayAppear = () => this.#own.announces || this.others().every(({ meta }) => decodeMetadata(meta) !== null)
+    const counted = () => [...this.others().map(({ meta }) => meta), this.#gossip.predecessor ?? this.#published]
+    const mayAppear = () => this.#own.announces || counted().every((meta) => decodeMetadata(meta) !== null)
     if (this.#gossip.isHidden && !this.#leaving && mayAppear()) {
       this.#gossip.appear()
       // The search finds those that were hidden, too, when we asked them.
