@@ -2,14 +2,15 @@
 /** A member like MetalLB's speaker in the ring, which says nothing of itself and has no watch. In simulated time. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { fromHex } from '../../src/lib/bytes.ts'
 import { addressOf, RING_PORT, SpeakerCluster } from '../sim/speaker-node-cluster.ts'
 import { PlainMember } from '../sim/speaker-node-plain.ts'
 
 /** Nodes 0 and 1 have speakers of ours, node 2 the other one. */
-async function mixed(seed: number): Promise<[SpeakerCluster, PlainMember]> {
+async function mixed(seed: number, meta?: Uint8Array): Promise<[SpeakerCluster, PlainMember]> {
   const cluster = new SpeakerCluster({ nodes: 3, services: 12, seed })
   await cluster.start([{}, {}])
-  const plain = await PlainMember.join(cluster, 2)
+  const plain = await PlainMember.join(cluster, 2, meta)
   await cluster.advance(3_000)
   return [cluster, plain]
 }
@@ -125,16 +126,21 @@ test('ours crashes and starts again: nobody counts on it before it answers', asy
   assert.ok(cluster.isOwnedOnce())
 })
 
-test('ours replaces the last of the others before its end is noticed: no address moves away and back', async () => {
-  const [cluster, plain] = await mixed(6)
-  const theirs = cluster.ips.filter((ip) => plain.answers(ip))
-  plain.halt()
-  cluster.network.kill(plain.address)
-  await cluster.advance(1_000)
-  const ours = await cluster.add(2)
-  const isTaken = () => theirs.some((ip) => cluster.answering(ip).some((name) => name !== ours.name))
-  const starting = ours.speaker.start()
-  assert.equal(await cluster.until(isTaken, 3_000), false)
-  await cluster.awaited(starting)
-  assert.deepEqual(cluster.ownedBy(ours), theirs)
-})
+for (const [whose, meta] of [
+  ["MetalLB's last speaker", ''],
+  ['a speaker of ours without a watch', '4d6201 01 0001 01'],
+] as const) {
+  test(`ours replaces ${whose} before its end is noticed: no address moves away and back`, async () => {
+    const [cluster, plain] = await mixed(6, fromHex(meta))
+    const theirs = cluster.ips.filter((ip) => plain.answers(ip))
+    plain.halt()
+    cluster.network.kill(plain.address)
+    await cluster.advance(1_000)
+    const ours = await cluster.add(2)
+    const isTaken = () => theirs.some((ip) => cluster.answering(ip).some((name) => name !== ours.name))
+    const starting = ours.speaker.start()
+    assert.equal(await cluster.until(isTaken, 3_000), false)
+    await cluster.awaited(starting)
+    assert.deepEqual(cluster.ownedBy(ours), theirs)
+  })
+}
