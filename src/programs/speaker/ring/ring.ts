@@ -177,12 +177,14 @@ export class Ring {
   /**
    * Lets the others hear of this speaker, which has only listened so far. MetalLB's speakers give up addresses as soon as
    * they hear of a member, so beside them this waits until we answer. Ours wait for `announces` in the metadata.
-   * This also waits while they count on MetalLB's speaker of this node, or its addresses would move away and back.
+   * This also waits while they count on a predecessor that nobody watches, or its addresses would move away and back.
    */
   async #appear(): Promise<void> {
-    const counted = () => [...this.others().map(({ meta }) => meta), this.#gossip.predecessor ?? this.#published]
-    const mayAppear = () => this.#own.announces || counted().every((meta) => decodeMetadata(meta) !== null)
-    if (this.#gossip.isHidden && !this.#leaving && mayAppear()) {
+    const { predecessor } = this.#gossip
+    const mustWait = () =>
+      (predecessor && !decodeMetadata(predecessor)?.watchPort) ||
+      this.others().some(({ meta }) => !decodeMetadata(meta))
+    if (this.#gossip.isHidden && !this.#leaving && (this.#own.announces || !mustWait())) {
       this.#gossip.appear()
       // The search finds those that were hidden, too, when we asked them.
       this.#appearing = Promise.all([this.#gossip.resync(), this.#search.run()])
