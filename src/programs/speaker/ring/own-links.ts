@@ -17,8 +17,8 @@ export function advertisedIn({ l2ByPool, pools }: Model): Advertised {
 }
 
 /**
- * `local`: the links that Layer 2 may use, by name. Carriers that concern no advertisement are left out. Networks are told
- * before they have a pool: each speaker hears of a new pool before it hears the others, and would be alone in its network.
+ * `local`: the links that Layer 2 may use, by name. Carriers that concern no advertisement are left out. A speaker tells its
+ * networks before they have a pool. Otherwise each speaker would take itself for the only one in the network of a new pool.
  */
 export function ownLinks(
   local: ReadonlyMap<string, Link>,

@@ -177,7 +177,7 @@ export class Ring {
   /**
    * Lets the others hear of this speaker, which has only listened so far. MetalLB's speakers give up addresses as soon as
    * they hear of a member, so beside them this waits until we answer. Ours wait for `announces` in the metadata.
-   * This also waits while they count on a predecessor that nobody watches, or its addresses would move away and back.
+   * A speaker also waits while the others take its unwatched predecessor for alive: addresses would move away and back.
    */
   async #appear(): Promise<void> {
     const { predecessor } = this.#gossip
