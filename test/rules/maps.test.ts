@@ -35,8 +35,6 @@ const MAPS: [string, string, RegExp | null][] = [
   ['a file of another folder', 'See `../e/f.c`.', null],
   ['a file that is gone', 'See `b.ts` and `gone.ts`.', /^names gone\.ts/],
   ['a path from the root', 'See `src/a/b.ts`.', /^names src\/a\/b\.ts/],
-  ['25 lines', 'x\n'.repeat(25), null],
-  ['26 lines', 'x\n'.repeat(26), /^has 26 lines/],
 ]
 const KNOWN = new Set(['src/a/b.ts', 'src/a/c/d.h', 'src/e/f.c'])
 for (const [name, text, expected] of MAPS) {

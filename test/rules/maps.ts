@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Each folder of src/ has a README.md that is its map: short, and true about the names of files. */
+/** Each folder of src/ has a README.md that is its map, and that names only files that exist. */
 import { posix } from 'node:path'
 
-const MOST_LINES = 25
 /** A folder with fewer sources explains itself. */
 const FEWEST_SOURCES = 3
 const SOURCE = /^src\/.*\.(?:ts|c)$/
@@ -20,12 +19,8 @@ export function unmapped(paths: readonly string[]): string[] {
 
 /** What is wrong with one map. The files that it names in backticks are relative to its folder. */
 export function mapProblems(path: string, text: string, exists: (path: string) => boolean): string[] {
-  const lines = text.trimEnd().split('\n').length
   const missing = [...text.matchAll(NAMED)]
     .map(([, name = '']) => name)
     .filter((name) => !exists(posix.join(posix.dirname(path), name)))
-  return [
-    ...(lines > MOST_LINES ? [`has ${lines} lines, a map has ${MOST_LINES} at most`] : []),
-    ...missing.map((name) => `names ${name}, which is not there`),
-  ]
+  return missing.map((name) => `names ${name}, which is not there`)
 }
