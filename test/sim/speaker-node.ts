@@ -54,7 +54,7 @@ export class SpeakerNode {
   readonly log: readonly LogLine[]
   /** Of the program (CLOCK_MONOTONIC), and of the threads that answer and watch (CLOCK_BOOTTIME). */
   readonly #clocks: Clocks
-  readonly #reflex: SimReflex
+  readonly neighborReflex: SimReflex
   readonly #watch: SimBfdReflex
   readonly #pauseLimitMs: number
   #state: 'running' | 'stopped' | 'dead' = 'running'
@@ -64,7 +64,7 @@ export class SpeakerNode {
   constructor(options: SpeakerNodeOptions, clocks: Clocks, ring: OpenRing) {
     const { name, config, api } = options
     const { membership, links, log, lines, responder, reflex, watch } = ring
-    this.#reflex = reflex
+    this.neighborReflex = reflex
     this.#watch = watch
     this.name = name
     this.address = config.bind.address
@@ -100,9 +100,9 @@ export class SpeakerNode {
   /** Whether it would answer a client that asks for this address now. */
   answers(ip: string): boolean {
     if (this.#state !== 'running') return false
-    this.#reflex.sent.length = 0
-    for (const { index, carrier } of this.links.list()) if (carrier) this.#reflex.receive(index, requestFor(ip))
-    return this.#reflex.sent.length > 0
+    this.neighborReflex.sent.length = 0
+    for (const { index, carrier } of this.links.list()) if (carrier) this.neighborReflex.receive(index, requestFor(ip))
+    return this.neighborReflex.sent.length > 0
   }
 
   /** What it answers to a frame: its kernel for the node's own address, the speaker for those of Services. */
@@ -110,9 +110,9 @@ export class SpeakerNode {
     if (this.#state === 'dead') return []
     const kernel = this.links.list().flatMap((link) => answerOf(link, this.address, frame) ?? [])
     if (this.#state === 'stopped') return kernel
-    this.#reflex.sent.length = 0
-    for (const { index } of this.links.list()) this.#reflex.receive(index, frame)
-    return [...kernel, ...this.#reflex.sent.map((sent) => sent.frame)]
+    this.neighborReflex.sent.length = 0
+    for (const { index } of this.links.list()) this.neighborReflex.receive(index, frame)
+    return [...kernel, ...this.neighborReflex.sent.map((sent) => sent.frame)]
   }
 
   /** Gratuitous frames for an address since it was claimed here. */
@@ -154,7 +154,7 @@ export class SpeakerNode {
     this.#clocks.threads.continue()
     const pausedMs = nowMs - (this.#stoppedAtMs ?? nowMs)
     this.#stoppedAtMs = null
-    if (pausedMs > this.#pauseLimitMs) this.#reflex.wakeAfter(pausedMs)
+    if (pausedMs > this.#pauseLimitMs) this.neighborReflex.wakeAfter(pausedMs)
   }
 
   #pause(nowMs: number): void {
