@@ -87,6 +87,11 @@ export class Ports {
     return port
   }
 
+  /** Whether the link with this name is attached. */
+  has(name: string): boolean {
+    return this.#ports.has(name)
+  }
+
   /** The links on which a claim is answered now. Interfaces that are not attached are ignored. */
   reach({ interfaces }: Claim): LinkChoice {
     if (interfaces === 'all') return 'all'

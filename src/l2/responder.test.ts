@@ -321,7 +321,7 @@ for (const [name, fields] of NO_NDP) {
     responder.set('ns/s', [claim('all', VIP6)])
     await turn()
     assert.deepEqual([sent(), solicits(1)], [[], []])
-    assert.match(lines.at(-1) ?? '', /nothing answers NDP for 2001:db8::1: no link of this node is up and speaks NDP/)
+    assert.match(lines.at(-1) ?? '', /nothing answers NDP for 2001:db8::1: eth1 (is|has|does) /)
     links.replace([link6()])
     assert.deepEqual([sent(), solicits(1)], [ADVERTISED, ANSWERED])
   })
@@ -490,7 +490,7 @@ test('a claim that nothing answers is said in one line', async () => {
   const { responder, lines, turn } = setUp([link(1)])
   responder.set('ns/s', [claim(['eth8', 'eth9'])])
   await turn()
-  assert.match(lines.at(-1) ?? '', /nothing answers ARP for 192.0.2.1: no link of interfaces eth8, eth9 is up/)
+  assert.match(lines.at(-1) ?? '', /nothing answers ARP for 192.0.2.1: eth8 does not exist; eth9 does not exist/)
 })
 
 test('ten thousand new addresses are announced in slices, each in full', async () => {

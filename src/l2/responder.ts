@@ -15,12 +15,13 @@ import {
   type ReachChange,
 } from '../lib/neighbors.ts'
 import type { Link, Links } from '../lib/net.ts'
+import { describeUnusable, type UnusableInterface } from '../lib/unusable-interface.ts'
 import { Announcer } from './announcer.ts'
 import { ROUND_INTERVAL_MS, ROUNDS } from './burst.ts'
 import { type Claim, type ClaimChange, Claims } from './claims.ts'
 import { Ports } from './ports.ts'
 import { SPOKEN } from './protocol.ts'
-import { localLinks, type NamePattern } from './scan.ts'
+import { findUnusableInterfaces, localLinks, type NamePattern } from './scan.ts'
 
 type AddressCounters = Readonly<{
   ip: string
@@ -58,6 +59,7 @@ export class Responder {
   readonly #changes = new Map<string, ClaimChange>()
   readonly #sinceMs = new Map<string, number>()
   readonly #announcer: Announcer
+  readonly #retryListeners: (() => void)[] = []
   #hasClaimed = false
   #isSuspended = false
   #retrying: Timer | undefined
@@ -101,6 +103,18 @@ export class Responder {
   /** Another station claims an address of ours. Called at most some ten times a second, however often it does so. */
   onConflict(listener: (conflict: Conflict) => void): void {
     this.#tellConflict = listener
+  }
+
+  /** Returns those of the interfaces on which the protocol is not answered now; see `findUnusableInterfaces`. */
+  findUnusable(protocol: NeighborProtocol, interfaces: Claim['interfaces']): readonly UnusableInterface[] {
+    const { links, excludeInterfaces: exclude } = this.#options
+    const hasSocket = (name: string) => this.#ports[protocol].has(name)
+    return findUnusableInterfaces(protocol, interfaces, { links: links.list(), exclude, hasSocket })
+  }
+
+  /** The listener is called after each new attempt to open a socket, when `findUnusable` may change although no link has. */
+  onSocketRetry(listener: () => void): void {
+    this.#retryListeners.push(listener)
   }
 
   /** Replaces the claims of a Service. All changes of one turn take effect together, at its end. */
@@ -228,7 +242,12 @@ export class Responder {
     const failed = (['arp', 'ndp'] as const).filter((protocol) => this.#rescanFor(protocol, local)).length > 0
     this.#announcer.run()
     this.#retrying?.cancel()
-    this.#retrying = failed ? clock.after(RETRY_ATTACH_MS, () => this.#rescan()) : undefined
+    this.#retrying = failed ? clock.after(RETRY_ATTACH_MS, () => this.#retry()) : undefined
+  }
+
+  #retry(): void {
+    this.#rescan()
+    for (const listener of this.#retryListeners) listener()
   }
 
   /** Returns whether a link could not be attached. */
@@ -249,11 +268,9 @@ export class Responder {
   }
 
   #warnUnreachable({ ip, interfaces }: Claim): void {
-    const where = interfaces === 'all' ? 'this node' : `interfaces ${interfaces.join(', ')}`
-    const { name } = SPOKEN[protocolOf(ip)]
-    this.#options.log.warn(`nothing answers ${name} for ${ip}: no link of ${where} is up and speaks ${name}`, {
-      ips: [ip],
-    })
+    const protocol = protocolOf(ip)
+    const reasons = describeUnusable(this.findUnusable(protocol, interfaces))
+    this.#options.log.warn(`nothing answers ${SPOKEN[protocol].name} for ${ip}: ${reasons}`, { ips: [ip] })
   }
 }
 

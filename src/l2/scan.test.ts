@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Link } from '../lib/net.ts'
-import { answersArp, answersNdp, localLinks } from './scan.ts'
+import { describeUnusable } from '../lib/unusable-interface.ts'
+import { answersArp, answersNdp, findUnusableInterfaces, localLinks } from './scan.ts'
 
 const link = (fields: Partial<Link>): Link => ({
   index: 2,
@@ -77,5 +78,29 @@ for (const [name, exclude, expected] of EXCLUDES) {
   test(`excluded by name: ${name}`, () => {
     const links = ['eth0', 'veth12', 'lo'].map((of, index) => link({ name: of, index, up: false }))
     assert.deepEqual([...localLinks(links, exclude).keys()], expected)
+  })
+}
+
+const BRIDGE = link({ index: 20, name: 'br0' })
+const BOND = link({ index: 21, name: 'bond0', hasMaster: true, master: 20 })
+const VRF = link({ index: 22, name: 'red', noArp: true })
+const UNUSABLE: readonly Readonly<{ fields: Partial<Link>; protocol?: 'ndp'; text: RegExp }>[] = [
+  { fields: { hasMaster: true, master: 20 }, text: /^eth0 is a port of br0; name br0$/ },
+  { fields: { hasMaster: true, master: 21 }, text: /^eth0 is a port of bond0; name br0$/ },
+  { fields: { hasMaster: true, master: 22 }, text: /^eth0 is a port of red$/ },
+  { fields: { mac: null, noArp: true }, text: /^eth0 is not an Ethernet interface$/ },
+  { fields: { noArp: true }, text: /NOARP/ },
+  { fields: { up: false }, text: /^eth0 is down$/ },
+  { fields: { name: 'veth7' }, text: /^veth7 is excluded/ },
+  { fields: { mac: '00:00:5e:00:01:33' }, text: /virtual MAC/ },
+  { fields: { linkLocal: null }, protocol: 'ndp', text: /no IPv6 link-local/ },
+  { fields: {}, text: /no packet socket/ },
+]
+for (const { fields, protocol = 'arp', text } of UNUSABLE) {
+  test(`findUnusableInterfaces names the reason: ${text.source}`, () => {
+    const one = link(fields)
+    const node = { links: [one, BRIDGE, BOND, VRF], exclude: [/^veth/], hasSocket: (name: string) => name === 'br0' }
+    assert.match(describeUnusable(findUnusableInterfaces(protocol, [one.name, 'br0'], node)), text)
+    assert.deepEqual(findUnusableInterfaces(protocol, 'all', node), [])
   })
 }

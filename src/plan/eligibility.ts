@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The conditions for announcing a Service, and the nodes that may answer for it on Layer 2. */
 import { formatIp, type Ip, parseIp } from '../lib/ip.ts'
+import { type NeighborProtocol, protocolOf } from '../lib/neighbors.ts'
+import { describeUnusable } from '../lib/unusable-interface.ts'
 import type { L2Advertisement } from '../model/advertisement.ts'
+import { hasAnnotation } from '../model/annotations.ts'
 import type { Endpoint } from '../model/endpoint.ts'
 import type { Model } from '../model/model.ts'
 import { OUT_OF_SERVICE_TAINT } from '../model/node.ts'
@@ -9,6 +12,7 @@ import type { Pool } from '../model/pool.ts'
 import type { AnnouncedService } from '../model/service.ts'
 import { list, quote } from '../model/wording.ts'
 import { type Gate, gateKey, gateOf } from './gate.ts'
+import { filterUnusable, listProtocols } from './interfaces.ts'
 import { type Silence, type SilenceReason, silence } from './silence.ts'
 import type { World } from './world.ts'
 
@@ -56,6 +60,10 @@ export type Qualification = Readonly<{
   gate: Gate | null
   /** Whether a node has an address in the network of the Service's address; null: that does not count. */
   isInNetwork: ((node: string) => boolean) | null
+  /** The protocols of the Service's addresses. A candidate must be able to answer at least one of them. */
+  protocols: readonly NeighborProtocol[]
+  /** A node that can answer all of these comes before one that cannot. */
+  preferredProtocols: readonly NeighborProtocol[]
 }>
 
 /** The qualification of a Service. The location of endpoints counts only for externalTrafficPolicy Local. */
@@ -67,7 +75,11 @@ export function qualify(
   const gate = world.mixedGates?.has(holding.ip) ? null : gateOf(service)
   // As in the election, only the first address counts: Services that share it must get the same node.
   const first = holding.ips.get(holding.ip)
-  const from = { world, ads, isInNetwork: (first && !world.hasOlderSpeaker && world.networks?.around(first)) || null }
+  const isInNetwork = (first && !world.hasOlderSpeaker && world.networks?.around(first)) || null
+  const protocols = [...holding.ips.keys()].map(protocolOf)
+  // A single-stack and a dual-stack Service can share an address, so both go by the families of their pool.
+  const wanted = hasAnnotation(service, 'allow-shared-ip') ? listProtocols(holding.pool) : protocols
+  const from = { world, ads, isInNetwork, protocols, preferredProtocols: world.hasOlderSpeaker ? [] : wanted }
   if (service.externalTrafficPolicy === 'Cluster') return { ...from, serving: null, gate }
   const serving = new Set<string>()
   for (const { canServe, nodeName } of endpoints) if (canServe && nodeName !== null) serving.add(nodeName)
@@ -100,14 +112,38 @@ function withoutWaiting(nodes: string[], { seniority, drained }: World): string[
   return nodes.filter((node) => !seniority.get(node)?.waits || turnOf(node) <= earliest)
 }
 
-/** What makes a node a later choice, as a number. Being outside the network weighs more than a failed health check. */
-export function shortcomingsOf({ gate, world, isInNetwork }: Qualification): (node: string) => number {
+/**
+ * What makes a node a later choice, as a number. From the heaviest to the lightest: it is outside the network, it cannot
+ * answer for one address family, it fails the health check.
+ */
+export function shortcomingsOf(qualification: Qualification): (node: string) => number {
+  const { gate, world, isInNetwork } = qualification
   const failing = gate ? world.failing?.get(gateKey(gate)) : undefined
-  return (node) => (isInNetwork?.(node) === false ? 2 : 0) + (failing?.has(node) ? 1 : 0)
+  return (node) =>
+    (isInNetwork?.(node) === false ? 8 : 0) +
+    (lacksProtocol(node, qualification) ? 2 : 0) +
+    (failing?.has(node) ? 1 : 0)
+}
+
+/** Whether the node reports that it cannot answer one of the preferred protocols. */
+export function lacksProtocol(node: string, qualification: Qualification): boolean {
+  const { world, preferredProtocols } = qualification
+  return world.unusable?.has(node) === true && !preferredProtocols.every((one) => canAnswer(node, one, qualification))
+}
+
+/** Returns why the node cannot use advertised interfaces for these protocols; '' if it reports no such interface. */
+export function explainUnusable(
+  node: string,
+  protocols: readonly NeighborProtocol[],
+  { world, ads }: Qualification,
+): string {
+  const unusable = world.unusable?.get(node) ?? []
+  return describeUnusable(ads.flatMap((ad) => (ad.nodes.has(node) ? filterUnusable(unusable, ad, protocols) : [])))
 }
 
 /** What keeps `node` from answering, as the second half of a sentence about it; null: nothing. */
-export function obstacleOn(node: string, { world, ads, serving, gate }: Qualification): string | null {
+export function obstacleOn(node: string, qualification: Qualification): string | null {
+  const { world, ads, serving, gate, protocols } = qualification
   const state = world.model.nodes.get(node)
   if (!world.speakers.has(node)) return 'has no live speaker'
   if (world.mute?.has(node)) return 'has a speaker without CAP_NET_RAW'
@@ -117,7 +153,9 @@ export function obstacleOn(node: string, { world, ads, serving, gate }: Qualific
     return 'carries the label node.kubernetes.io/exclude-from-external-load-balancers'
   }
   if (!ads.some(({ nodes }) => nodes.has(node))) return 'is selected by no L2Advertisement in force'
-  if (!ads.some((ad) => ad.nodes.has(node) && hasInterface(node, ad, world))) {
+  if (!protocols.some((protocol) => canAnswer(node, protocol, qualification))) {
+    const reasons = explainUnusable(node, protocols, qualification)
+    if (reasons !== '') return `has no usable interface (${reasons})`
     const unplugged = unpluggedOn(node, { world, ads })
     if (unplugged.length > 0) return `has no carrier on ${list(unplugged)}`
     return 'has none of the interfaces that the L2Advertisement names'
@@ -136,11 +174,16 @@ function wordsOf({ port, path }: Gate): string {
   return `on port ${port}${path === '/' ? '' : ` (${path})`}`
 }
 
-/** A node counts as having an interface of the advertisement unless it is known to have none with a carrier. */
-function hasInterface(node: string, { interfaces }: L2Advertisement, world: World): boolean {
-  if (interfaces.length === 0) return true
+/** A node counts as able to answer unless it is known to have no advertised interface that is usable and has a carrier. */
+function canAnswer(node: string, protocol: NeighborProtocol, { world, ads }: Qualification): boolean {
   const known = world.interfaces.get(node)
-  return interfaces.some((name) => (known === undefined || known.has(name)) && !isUnplugged(node, name, world))
+  const unusable = world.unusable?.get(node)?.filter((one) => one.protocol === protocol)
+  if (unusable?.some(({ isNodeWide }) => isNodeWide)) return false
+  const isUsable = (name: string) =>
+    (known === undefined || known.has(name)) &&
+    !isUnplugged(node, name, world) &&
+    !unusable?.some((one) => one.name === name)
+  return ads.some(({ nodes, interfaces }) => nodes.has(node) && (interfaces.length === 0 || interfaces.some(isUsable)))
 }
 
 /** The interfaces that the advertisements name for `node`, and that have no carrier there. */

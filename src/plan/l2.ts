@@ -13,7 +13,9 @@ import { whyNotOnLayer2 } from './clusters.ts'
 import { type Ballot, rankingOf, rivalsOf, winnerOf } from './election.ts'
 import {
   candidatesOf,
+  explainUnusable,
   holdingOf,
+  lacksProtocol,
   obstacleOn,
   type Qualification,
   qualify,
@@ -166,7 +168,12 @@ function ballotOf(contest: Contest): Ballot {
  * is the one that reports that no node has them.
  */
 function heirOf(contest: Contest): string | null {
-  return winnerOf(ballotOf({ ...contest, world: { ...contest.world, interfaces: new Map(), unplugged: new Map() } }))
+  return winnerOf(
+    ballotOf({
+      ...contest,
+      world: { ...contest.world, interfaces: new Map(), unplugged: new Map(), unusable: new Map() },
+    }),
+  )
 }
 
 /** One advertisement without `interfaces` allows all of them. */
@@ -191,7 +198,9 @@ function nobodySelects(node: string, { key }: AnnouncedService, { ads, pool, wor
 }
 
 function withoutInterface(node: string, contest: Contest): string {
-  const { ads, ip } = contest
+  const { ads, ip, protocols } = contest
+  const reasons = explainUnusable(node, protocols, contest)
+  if (reasons !== '') return `no node that could answer for ${ip} has a usable interface: on ${node}, ${reasons}`
   const interfaces = interfacesOf(ads)
   const named = interfaces === 'all' ? [] : interfaces
   const names = list(ads.map(({ name }) => name))
@@ -212,8 +221,11 @@ function behind(ahead: string, fact: string, { node, contest }: Readonly<{ node:
 }
 
 /** Why `node`, which could answer, is a later choice than `owner`; null: only by the order of the election. */
-function drawbackOf(node: string, owner: string, { world, isInNetwork }: Contest): string | null {
+function drawbackOf(node: string, owner: string, contest: Contest): string | null {
+  const { world, isInNetwork, preferredProtocols } = contest
   if (isInNetwork?.(owner) && !isInNetwork(node)) return 'has no address in that network on an interface with a carrier'
+  if (lacksProtocol(node, contest) && !lacksProtocol(owner, contest))
+    return `cannot answer for both address families (${explainUnusable(node, preferredProtocols, contest)})`
   if (world.drained?.has(node)) return 'is drained'
   return world.seniority?.get(node)?.waits ? 'waits after its return' : null
 }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+import type { UnusableInterface } from '../lib/unusable-interface.ts'
 import type { Model } from '../model/model.ts'
 import type { GateKey, MixedGates } from './gate.ts'
 import type { Ground } from './grounds.ts'
@@ -18,6 +19,8 @@ export type World = Readonly<{
   interfaces: ReadonlyMap<string, Pick<ReadonlySet<string>, 'has'>>
   /** The interfaces of each node that have no carrier; absent: none. */
   unplugged?: ReadonlyMap<string, ReadonlySet<string>>
+  /** The interfaces of each node on which its responder cannot answer; absent: none. */
+  unusable?: ReadonlyMap<string, readonly UnusableInterface[]>
   /** The networks in which the nodes have an address; absent: not known. */
   networks?: NodeNetworks
   /**

@@ -28,7 +28,7 @@ for (const { name, interfaces, links, logs } of CASES) {
     cluster.plug(cluster.node(0), links)
     await cluster.advance(20)
     assertElectedAmong(cluster, NODES.slice(1))
-    assert.equal(cluster.node(0).log.filter(({ msg }) => logs.test(msg)).length, 1)
+    assert.equal(cluster.node(0).log.filter((line) => !('service' in line) && logs.test(line.msg)).length, 1)
     cluster.plug(cluster.node(0), ['eth0'])
     await cluster.advance(20)
     assertElectedAmong(cluster, NODES)

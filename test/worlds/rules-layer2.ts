@@ -120,7 +120,7 @@ export const LAYER2_RULES = [
     [
       'lacks-interfaces',
       'a node known to lack all interfaces that are named is no candidate',
-      'if (!ads.some((ad) => ad.nodes.has(node) && hasInterface(node, ad, world))) {',
+      'if (!protocols.some((protocol) => canAnswer(node, protocol, qualification))) {',
       'if (false) {',
     ],
     [

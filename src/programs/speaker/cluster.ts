@@ -11,6 +11,7 @@ import type { KubeApi } from '../../kube/api.ts'
 import { ENDPOINT_SLICES, SECRETS, SERVICES } from '../../kube/resource.ts'
 import { type KubeSource, openSource, type WatchedResource } from '../../kube/source.ts'
 import { Versions } from '../../kube/versions.ts'
+import type { Responder } from '../../l2/responder.ts'
 import type { NamePattern } from '../../l2/scan.ts'
 import { systemClock as clock, type Timer } from '../../lib/clock.ts'
 import { Fault } from '../../lib/fault.ts'
@@ -77,6 +78,7 @@ export type SpeakerEnvironment = Readonly<{
 /** The parts that the API server is told about. */
 export type Reported = Readonly<{
   speaker: Speaker
+  responder: Pick<Responder, 'findUnusable'>
   membership: OpenMembership | null
   routing: Peering
   conflicts: Conflicts

@@ -166,7 +166,7 @@ async function openParts(flags: SpeakerFlags, environment: Configured, log: Log)
   // The kernel knows the Nodes that the ring looks for, before anybody has asked for them.
   const isSought = (mac: string) => membership?.ring.absent().some((ip) => macOf(ip) === mac) ?? false
   conflicts.leaveUnsaid((mac) => stations.isNoStranger(mac) || isSought(mac))
-  return { speaker, membership, routing, conflicts, connections, stations, look, links, excludeInterfaces }
+  return { speaker, responder, membership, routing, conflicts, connections, stations, look, links, excludeInterfaces }
 }
 
 /**

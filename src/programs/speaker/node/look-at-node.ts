@@ -4,6 +4,7 @@ import type { Finding } from '../../../advice/finding.ts'
 import { localLinks } from '../../../l2/scan.ts'
 import { defaultLink, isListenedOn, isStrict } from '../../../os/kernel-readings.ts'
 import type { Reported } from '../cluster.ts'
+import { listRequiredInterfaces, listUnusableInterfaces } from '../layer2/unusable-interfaces.ts'
 import { decodeMetadata } from '../ring/ring-metadata.ts'
 import { isEstablished, perBgpPeer } from '../routers/peers-readings.ts'
 import { type Companion, type NodeScene, nodeFindings } from './node-findings.ts'
@@ -11,7 +12,8 @@ import { type Companion, type NodeScene, nodeFindings } from './node-findings.ts
 const BGP_PORT = 179
 
 /** Returns what is wrong with this node now. */
-export function lookAtNode({ speaker, membership, routing, links, excludeInterfaces }: Reported): readonly Finding[] {
+export function lookAtNode(parts: Reported): readonly Finding[] {
+  const { speaker, responder, membership, routing, links, excludeInterfaces } = parts
   const { node, configuration } = speaker.view
   const local = [...localLinks(links.list(), excludeInterfaces).values()]
   const peers = perBgpPeer(routing.readings.peers())
@@ -22,6 +24,9 @@ export function lookAtNode({ speaker, membership, routing, links, excludeInterfa
     node,
     model: configuration.model,
     links: local,
+    unusable: configuration.model
+      ? listUnusableInterfaces(listRequiredInterfaces(configuration.model, node), responder)
+      : [],
     ring: membership && ringOf(membership),
     // The tables of routes and connections can be long, so they are read only where they matter.
     kernel: {

@@ -136,6 +136,16 @@ const CASES: readonly Case[] = [
     [LAN, l2('dmz', { interfaces: ['eth8'] }), l2('lan', { interfaces: ['eth9'] })],
     { interfaceMissing: /^L2Advertisement dmz and lan is only for interface eth8 and eth9, / },
   ],
+  [
+    'a named interface that is a bridge port',
+    {
+      unusable: [
+        { protocol: 'arp', name: 'eth0', reason: 'port', master: 'br0', replacement: 'br0', isNodeWide: false },
+      ],
+    },
+    [LAN, l2('lan', { interfaces: ['eth0'] })],
+    { interfaceMissing: /^this node cannot answer ARP for L2Advertisement lan: eth0 is a port of br0; name br0$/ },
+  ],
   ['one of several interfaces', {}, [LAN, l2('lan', { interfaces: ['eth9', 'eth0'] })], {}],
   [
     'a pool for Layer 2 that is in no network',

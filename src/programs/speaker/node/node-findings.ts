@@ -7,10 +7,12 @@ import { answersArp } from '../../../l2/scan.ts'
 import { formatIp, parseIp } from '../../../lib/ip.ts'
 import { type Link, networksOf } from '../../../lib/net.ts'
 import { formatCidr } from '../../../lib/prefix.ts'
+import { describeUnusable, type UnusableInterface } from '../../../lib/unusable-interface.ts'
 import type { L2Advertisement } from '../../../model/advertisement.ts'
 import type { Model } from '../../../model/model.ts'
 import { isInNetwork, type Pool } from '../../../model/pool.ts'
 import { list } from '../../../model/wording.ts'
+import { filterUnusable, listProtocols } from '../../../plan/interfaces.ts'
 import { onLink } from '../routers/own-side.ts'
 
 /** Another speaker of the ring. */
@@ -32,6 +34,8 @@ export type NodeScene = Readonly<{
   model: Model | null
   /** The links that Layer 2 may use. */
   links: readonly Link[]
+  /** The interfaces that advertisements ask of this node, and on which it cannot answer; absent: none. */
+  unusable?: readonly UnusableInterface[]
   /** Null: there is no ring. */
   ring: Readonly<{
     /** Our own address there. */
@@ -70,7 +74,7 @@ const FLAWS: readonly (readonly [NodeCode, (scene: NodeScene) => NodeFlaw | null
   ['reversePathFilter', reversePathFilter],
   ['mtuDiffers', mtuDiffers],
   ['bgpPortTaken', bgpPortTaken],
-  ['interfaceMissing', interfaceMissing],
+  ['interfaceMissing', (scene) => checkUnusableInterfaces(scene) ?? interfaceMissing(scene)],
   ['noCarrier', noCarrier],
   ['poolOutsideNetworks', poolOutsideNetworks],
   ['poolInsideNetwork', poolInsideNetwork],
@@ -148,6 +152,27 @@ function bgpPortTaken({ silentPeers, listens, kernel }: NodeScene): NodeFlaw | n
   if (!kernel.hasBgpPort || listens || silentPeers.length === 0) return null
   const message = `another program here, probably the network plugin, speaks BGP on port 179, and there is no session with BGPPeer ${list(silentPeers)}; a router takes one session from each address, so turn off that of the other program, or give the BGPPeer a sourceAddress`
   return { message }
+}
+
+/** Finds advertisements whose interfaces exist, but cannot be used. An interface that is down is left to `noCarrier`. */
+function checkUnusableInterfaces({ node, model, links, unusable = [] }: NodeScene): NodeFlaw | null {
+  const blocked = (model?.pools ?? []).flatMap((pool) => {
+    const ads = model?.l2ByPool.get(pool.name)?.filter(({ nodes }) => nodes.has(node)) ?? []
+    return ads.flatMap((ad) =>
+      listProtocols(pool).flatMap((protocol) => {
+        const found = filterUnusable(unusable, ad, [protocol])
+        const isUsable = (name: string) =>
+          links.some((link) => link.name === name) && !found.some((one) => one.name === name)
+        const causes = ad.interfaces.some(isUsable) ? [] : found.filter(({ reason }) => reason !== 'down')
+        return causes.map((cause) => ({ ad: ad.name, cause }))
+      }),
+    )
+  })
+  if (blocked.length === 0) return null
+  const protocols = list([...new Set(blocked.map(({ cause }) => cause.protocol.toUpperCase()))])
+  const ads = list([...new Set(blocked.map(({ ad }) => ad))])
+  const reasons = describeUnusable(blocked.map(({ cause }) => cause))
+  return { message: `this node cannot answer ${protocols} for L2Advertisement ${ads}: ${reasons}` }
 }
 
 function interfaceMissing({ node, model, links }: NodeScene): NodeFlaw | null {

@@ -20,6 +20,7 @@ import { openAnswerPort } from '../../../os/answer-port.ts'
 import { openBfdReflex } from '../../../os/bfd-reflex.ts'
 import { macOf } from '../../../os/kernel-readings.ts'
 import { openNetwork } from '../../../os/network.ts'
+import { UnusableInterfaceTracker } from '../layer2/unusable-interfaces.ts'
 import type { Discovery, DiscoveryPlace } from './discovery.ts'
 import { DrainSteps } from './drain-steps.ts'
 import { type Failback, type FailbackTime, openFailback } from './failback.ts'
@@ -136,9 +137,16 @@ export async function openMembership(options: MembershipOptions): Promise<OpenMe
     ...(openProbe && { openProbe }),
   })
   let advertised: Advertised = { named: new Set(), pools: [] }
+  const unusable = new UnusableInterfaceTracker({ node, responder, log })
   const sayOwn = () =>
-    ring.say({ ...ownLinks(localOnes(), advertised), mute, mtu: mtuAt(config.bind.address, links.list()) })
+    ring.say({
+      ...ownLinks(localOnes(), advertised, responder),
+      unusable: unusable.refresh(),
+      mute,
+      mtu: mtuAt(config.bind.address, links.list()),
+    })
   links.onChange(sayOwn)
+  responder.onSocketRetry(sayOwn)
   sayOwn()
   const drain = new DrainSteps(clock, (step) => {
     ring.sayDrain(step)
@@ -176,6 +184,7 @@ export async function openMembership(options: MembershipOptions): Promise<OpenMe
     announces: () => supervise('announcing', announce()),
     configured(model) {
       advertised = advertisedIn(model)
+      unusable.configure(model)
       sayOwn()
       const before = nodes
       nodes = model.nodes

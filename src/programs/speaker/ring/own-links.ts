@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What a speaker tells the ring about the interfaces of its node, so that all speakers know where clients can reach it. */
+import type { Responder } from '../../../l2/responder.ts'
 import { isPlugged } from '../../../l2/scan.ts'
-import { type Link, networksOf } from '../../../lib/net.ts'
+import { protocolOf } from '../../../lib/neighbors.ts'
+import { type Link, type LinkAddress, networksOf } from '../../../lib/net.ts'
 import type { Cidr } from '../../../lib/prefix.ts'
 import type { Model } from '../../../model/model.ts'
 import { isInNetwork, type Pool } from '../../../model/pool.ts'
@@ -23,9 +25,17 @@ export function advertisedIn({ l2ByPool, pools }: Model): Advertised {
 export function ownLinks(
   local: ReadonlyMap<string, Link>,
   { named, pools }: Advertised,
+  responder: Pick<Responder, 'findUnusable'>,
 ): Pick<Metadata, 'lacking' | 'unplugged' | 'networks' | 'macs'> {
   const links = [...local.values()]
-  const networks = networksOf(links.filter(isPlugged))
+  // Clients in a network only reach the node if it answers the protocol of that network on the link.
+  const networks = networksOf(
+    links.filter(isPlugged).map((link) => {
+      const isAnswered = ({ address }: LinkAddress) =>
+        responder.findUnusable(protocolOf(address), [link.name]).length === 0
+      return { ...link, addresses: link.addresses.filter(isAnswered) }
+    }),
+  )
   const hasPool = (network: Cidr) => pools.some((pool) => isInNetwork(pool, network))
   return {
     lacking: named.difference(local),

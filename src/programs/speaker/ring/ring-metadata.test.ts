@@ -42,6 +42,16 @@ const VECTORS: [string, Partial<Metadata>, string][] = [
   ['gates', { gates: GATES }, '4d6201 01 0001 00 03 0002 0000 04 0004 c0fc01 03'],
   ['interfaces', { lacking: new Set(['eth1', 'b']) }, '4d6201 01 0001 00 03 0002 0000 05 0007 6200 6574683100'],
   ['interfaces without a carrier', { unplugged: new Set(['b']) }, '4d6201 01 0001 00 03 0002 0000 0a 0002 6200'],
+  [
+    'unusable interfaces',
+    {
+      unusable: [
+        { protocol: 'arp', name: 'a', reason: 'port', master: 'b', replacement: 'c', isNodeWide: false },
+        { protocol: 'ndp', name: 'a', reason: 'noLinkLocal', master: '', replacement: '', isNodeWide: true },
+      ],
+    },
+    '4d6201 01 0001 00 03 0002 0000 14 000c 03610062006300 c961000000',
+  ],
   ['it knows of networks, and is in none', { networks: [] }, '4d6201 01 0001 20 03 0002 0000'],
   [
     'networks',

@@ -20,11 +20,14 @@
  *  11 networks  each: u8 length of the prefix, plus 128 for IPv6 · the bytes that this length covers
  *  13 seniority u8 1 if it waits · u32 its turn; only with --l2-failback
  *  14 spreads   u8 1; only with --l2-even-spread
+ *  20 unusable  each: u8 index in UNUSABLE_REASONS, plus 128 for NDP, plus 64 if no interface is usable ·
+ *               the names of the interface, its master and its replacement, each followed by 00
  */
 import { formatMac, fromHex, parseMac, toHex } from '../../../lib/bytes.ts'
 import { WIDTH } from '../../../lib/ip.ts'
 import { ipBytes, readIp } from '../../../lib/ip-bytes.ts'
 import { type Cidr, mask } from '../../../lib/prefix.ts'
+import { UNUSABLE_REASONS, type UnusableInterface } from '../../../lib/unusable-interface.ts'
 import type { Seniority } from '../../../plan/world.ts'
 import { decodeGates, encodeGates, type GateStates, gatesThatFit } from './gate-states.ts'
 
@@ -59,6 +62,8 @@ export type Metadata = Readonly<{
   lacking: ReadonlySet<string>
   /** Names of interfaces without a carrier. */
   unplugged: ReadonlySet<string>
+  /** The interfaces that advertisements ask of the node, and on which its responder cannot answer; absent: none. */
+  unusable?: readonly UnusableInterface[]
   /**
    * The networks in which the node has an address, on an interface with a carrier; none has the full length.
    * Null: an older speaker, whose election knows no carriers, no networks and no taint out-of-service.
@@ -87,6 +92,7 @@ const KINDS = {
   networks: 11,
   seniority: 13,
   spreads: 14,
+  unusable: 20,
 } as const
 const ANNOUNCES = 1
 const MUTE = 4
@@ -95,6 +101,7 @@ const UNHEARD = 16
 const KNOWS_NETWORKS = 32
 const FINDS = 64
 const IPV6 = 128
+const NODE_WIDE = 64
 
 /**
  * At most METADATA_BYTES. What does not fit is left out, from the end of each list, MAC addresses first. Nothing is
@@ -125,6 +132,7 @@ export function encodeMetadata(metadata: Metadata): Uint8Array {
   put(KINDS.networks, (networks ?? []).map(encodeNetwork), NETWORK_BYTES)
   put(KINDS.unplugged, encodeNames(unplugged))
   put(KINDS.lacking, encodeNames(lacking))
+  put(KINDS.unusable, (metadata.unusable ?? []).map(encodeUnusable))
   const room = Math.min(GATE_BYTES, METADATA_BYTES - out.length - 3)
   const told = gatesThatFit([...gates.keys()], room)
   put(KINDS.gates, [encodeGates(new Map(told.map((gate) => [gate, gates.get(gate) ?? 'pending'])))])
@@ -171,6 +179,7 @@ function parse(bytes: Uint8Array): Metadata | null {
     gates: decodeGates(field('gates')),
     lacking: decodeNames(field('lacking')),
     unplugged: decodeNames(field('unplugged')),
+    ...(field('unusable').length > 0 && { unusable: decodeUnusable(field('unusable')) }),
     networks: (flags & KNOWS_NETWORKS) === 0 ? null : decodeNetworks(field('networks').subarray(0, NETWORK_BYTES)),
     macs: chunks(field('macs'), 6).map(formatMac),
     mtu: field('mtu').length < 2 ? 0 : word(field('mtu'), 0),
@@ -198,6 +207,31 @@ function decodeNames(bytes: Uint8Array): ReadonlySet<string> {
   if (bytes.length === 0) return NO_NAMES
   const names = text(bytes).split('\0')
   return new Set(names.filter((name) => name !== ''))
+}
+
+function encodeUnusable({ protocol, name, reason, master, replacement, isNodeWide }: UnusableInterface): number[] {
+  const head = UNUSABLE_REASONS.indexOf(reason) | (protocol === 'ndp' ? IPV6 : 0) | (isNodeWide ? NODE_WIDE : 0)
+  return [head, ...new TextEncoder().encode(`${name}\0${master}\0${replacement}\0`)]
+}
+
+/** Ends at the first entry that is cut off. A reason of a later version still makes the interface unusable. */
+function decodeUnusable(bytes: Uint8Array): UnusableInterface[] {
+  const unusable: UnusableInterface[] = []
+  for (let at = 0; at < bytes.length; ) {
+    const head = bytes[at++] ?? 0
+    const names: string[] = []
+    while (names.length < 3) {
+      const end = bytes.indexOf(0, at)
+      if (end === -1) return unusable
+      names.push(text(bytes.subarray(at, end)).replaceAll(/\p{Cc}/gu, ''))
+      at = end + 1
+    }
+    const [name = '', master = '', replacement = ''] = names
+    const reason = UNUSABLE_REASONS[head % NODE_WIDE] ?? 'socketFailed'
+    const protocol = head < IPV6 ? 'arp' : 'ndp'
+    unusable.push({ protocol, name, reason, master, replacement, isNodeWide: (head & NODE_WIDE) !== 0 })
+  }
+  return unusable
 }
 
 function encodeNetwork({ family, first, prefixBits }: Cidr): number[] {

@@ -14,6 +14,7 @@ export type RingMember = Readonly<{ name: string; metadata: Metadata | null; beg
 /** The part of the plan's world that comes from the ring. */
 export type RingView = Required<Pick<World, 'speakers' | 'interfaces' | 'unplugged' | 'networks' | 'hasOlderSpeaker'>> &
   Readonly<{
+    unusable?: NonNullable<World['unusable']>
     mute: NonNullable<World['mute']>
     drained: NonNullable<World['drained']>
     unaware: NonNullable<World['unaware']>
@@ -37,6 +38,7 @@ export class Roster {
     fingerprints: new Map<string, string>(),
     interfaces: new Map<string, Pick<ReadonlySet<string>, 'has'>>(),
     unplugged: new Map<string, ReadonlySet<string>>(),
+    unusable: new Map<string, NonNullable<Metadata['unusable']>>(),
     gates: new Map<string, Metadata['gates']>(),
     seniority: new Map<string, Seniority>(),
     unaware: new Set<string>(),
@@ -64,6 +66,7 @@ export class Roster {
     const { lacking, unplugged, networks, gates, seniority } = metadata
     if (lacking.size > 0) told.interfaces.set(name, lackingOnly(lacking))
     if (unplugged.size > 0) told.unplugged.set(name, unplugged)
+    if (metadata.unusable) told.unusable.set(name, metadata.unusable)
     if (networks) this.#networks.set(name, networks)
     if (gates.size > 0) told.gates.set(name, gates)
     if (seniority) told.seniority.set(name, seniority)
@@ -91,6 +94,7 @@ export class Roster {
       speakers: new Set([...fingerprints.keys()].toSorted()),
       interfaces: new Map(told.interfaces),
       unplugged: new Map(told.unplugged),
+      unusable: new Map(told.unusable),
       networks: this.#networks.copy(),
       mute: new Set(told.mute),
       unaware: new Set(told.unaware),
@@ -123,8 +127,8 @@ function lackingOnly(lacking: ReadonlySet<string>): Pick<ReadonlySet<string>, 'h
   return { has: (name) => !lacking.has(name) }
 }
 
-function fingerprintOf({ lacking, unplugged, networks, mute, drained, seniority }: Metadata): string {
+function fingerprintOf({ lacking, unplugged, unusable, networks, mute, drained, seniority }: Metadata): string {
   const prefixes = networks?.map(({ first, prefixBits }) => `${first}/${prefixBits}`) ?? []
   const lists = [lacking, unplugged, prefixes].map((some) => [...some].toSorted())
-  return JSON.stringify([lists, mute, drained, seniority])
+  return JSON.stringify([lists, unusable, mute, drained, seniority])
 }

@@ -19,7 +19,7 @@ import { type Owner, openSink } from '../../../kube/sink.ts'
 import { openSource } from '../../../kube/source.ts'
 import { Versions } from '../../../kube/versions.ts'
 import type { NamePattern } from '../../../l2/scan.ts'
-import { answersArp, localLinks } from '../../../l2/scan.ts'
+import { answersArp, answersNdp, localLinks } from '../../../l2/scan.ts'
 import type { Clock } from '../../../lib/clock.ts'
 import type { Log } from '../../../lib/log.ts'
 import type { Links } from '../../../lib/net.ts'
@@ -149,7 +149,10 @@ export class Reports {
       event: (event) => this.#writer.event(event),
       uidOf: (peer) => options.uidOfPeer?.(peer),
     })
-    const local = ofLinks(options, (links) => new Set(links.keys()))
+    const local = ofLinks(
+      options,
+      (links) => new Set(namesOf(links.values().filter((link) => answersArp(link) || answersNdp(link)))),
+    )
     const answering = ofLinks(options, (links) => namesOf(links.values().filter(answersArp)).toSorted())
     this.#silences = new Silences({
       clock,

@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { l2Ad, node, ready, service, world } from '../../test/plan/sample-world.ts'
+import type { UnusableInterface } from '../lib/unusable-interface.ts'
+import { electL2, planL2 } from './l2.ts'
+
+// The hash of 10.0.0.1 puts node-b first, then node-a, then node-c.
+const NODES = ['node-a', 'node-b', 'node-c']
+const DUAL_STACK = ['10.0.0.1', '2001:db8::1']
+const ETH0 = { name: 'eth0', master: '', replacement: '', isNodeWide: false }
+const PORT: UnusableInterface = { ...ETH0, protocol: 'arp', reason: 'port', master: 'br0', replacement: 'br0' }
+const NO_IPV6: UnusableInterface = { ...ETH0, protocol: 'ndp', reason: 'noLinkLocal' }
+
+type Case = Readonly<{
+  name: string
+  unusable: UnusableInterface
+  /** The nodes that report it; node-b by default. */
+  on?: readonly string[]
+  interfaces?: readonly string[]
+  ips?: readonly string[]
+  isShared?: boolean
+  hasOlderSpeaker?: boolean
+  owner: string | null
+  /** Why node-b does not announce. */
+  message?: RegExp
+}>
+
+const CASES: readonly Case[] = [
+  { name: 'a bridge port', unusable: PORT, owner: 'node-a', message: /node-b .*eth0 is a port of br0; name br0/ },
+  { name: 'a port beside a usable interface', unusable: PORT, interfaces: ['eth0', 'br0'], owner: 'node-b' },
+  { name: 'a port that the advertisement does not name', unusable: PORT, interfaces: [], owner: 'node-b' },
+  { name: 'no usable interface at all', unusable: { ...PORT, isNodeWide: true }, interfaces: [], owner: 'node-a' },
+  { name: 'a port on all nodes', unusable: PORT, on: NODES, owner: null, message: /on node-b, eth0 is a port of br0/ },
+  { name: 'no IPv6, and an IPv4 Service', unusable: NO_IPV6, owner: 'node-b' },
+  { name: 'no IPv6 anywhere, and an IPv6 Service', unusable: NO_IPV6, on: NODES, ips: ['2001:db8::1'], owner: null },
+  {
+    name: 'no IPv6, and a dual-stack Service',
+    unusable: NO_IPV6,
+    ips: DUAL_STACK,
+    owner: 'node-a',
+    message: /link-local/,
+  },
+  {
+    name: 'no IPv6 anywhere, and a dual-stack Service',
+    unusable: NO_IPV6,
+    on: NODES,
+    ips: DUAL_STACK,
+    owner: 'node-b',
+  },
+  {
+    name: 'no IPv6, and an address that a dual-stack Service may share',
+    unusable: NO_IPV6,
+    isShared: true,
+    owner: 'node-a',
+  },
+  { name: 'no IPv6 beside MetalLB', unusable: NO_IPV6, ips: DUAL_STACK, hasOlderSpeaker: true, owner: 'node-b' },
+]
+for (const { name, unusable, on = ['node-b'], interfaces = ['eth0'], ips = ['10.0.0.1'], ...rest } of CASES) {
+  test(`electL2 with ${name} elects ${rest.owner ?? 'no node'}`, () => {
+    const cluster = world(
+      { nodes: NODES.map((each) => node(each)), l2: [l2Ad(NODES, { interfaces })] },
+      { unusable: new Map(on.map((each) => [each, [unusable]])), hasOlderSpeaker: rest.hasOlderSpeaker ?? false },
+    )
+    const web = service({ ips, annotations: rest.isShared ? { 'metallb.io/allow-shared-ip': 'key' } : {} })
+    assert.equal(electL2(web, [ready('node-c')], cluster).owner, rest.owner)
+    const plan = planL2(web, [ready('node-c')], { world: cluster, node: 'node-b' })
+    assert.equal(plan.announce, rest.owner === 'node-b')
+    if (rest.message) assert.match(plan.announce ? '' : plan.message, rest.message)
+  })
+}

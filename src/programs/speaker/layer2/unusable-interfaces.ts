@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Compares the interfaces that L2Advertisements ask of this node with those on which its responder can answer. */
+import type { Responder } from '../../../l2/responder.ts'
+import type { Log } from '../../../lib/log.ts'
+import type { NeighborProtocol } from '../../../lib/neighbors.ts'
+import { describeUnusable, type UnusableInterface } from '../../../lib/unusable-interface.ts'
+import type { Model } from '../../../model/model.ts'
+import { listProtocols } from '../../../plan/interfaces.ts'
+
+type UnusableInterfacesOptions = Readonly<{ node: string; responder: Pick<Responder, 'findUnusable'>; log: Log }>
+
+/** By protocol, the interfaces that are named for a node. An empty set means that advertisements name none. */
+type RequiredInterfaces = ReadonlyMap<NeighborProtocol, ReadonlySet<string>>
+
+/** Returns what the advertisements that select `node` require, for the address families of their pools. */
+export function listRequiredInterfaces({ pools, l2ByPool }: Model, node: string): RequiredInterfaces {
+  const required = new Map<NeighborProtocol, Set<string>>()
+  for (const pool of pools) {
+    const ads = l2ByPool.get(pool.name)?.filter(({ nodes }) => nodes.has(node)) ?? []
+    for (const protocol of ads.length > 0 ? listProtocols(pool) : []) {
+      const names = required.get(protocol) ?? new Set<string>()
+      for (const name of ads.flatMap(({ interfaces }) => interfaces)) names.add(name)
+      required.set(protocol, names)
+    }
+  }
+  return required
+}
+
+/** Returns the required interfaces that exist and are unusable, after an entry for each protocol that no interface answers. */
+export function listUnusableInterfaces(
+  required: RequiredInterfaces,
+  responder: Pick<Responder, 'findUnusable'>,
+): readonly UnusableInterface[] {
+  const nodeWide = [...required.keys()].flatMap((protocol) => responder.findUnusable(protocol, 'all'))
+  const named = [...required].flatMap(([protocol, names]) => responder.findUnusable(protocol, [...names].toSorted()))
+  return [...nodeWide, ...named.filter(({ reason }) => reason !== 'missing')]
+}
+
+/** Follows the configuration, and logs each interface once when it becomes unusable. */
+export class UnusableInterfaceTracker {
+  readonly #options: UnusableInterfacesOptions
+  #required: RequiredInterfaces = new Map()
+  #logged: ReadonlySet<string> = new Set()
+
+  constructor(options: UnusableInterfacesOptions) {
+    this.#options = options
+  }
+
+  configure(model: Model): void {
+    this.#required = listRequiredInterfaces(model, this.#options.node)
+  }
+
+  /** Returns the current result of `listUnusableInterfaces`. */
+  refresh(): readonly UnusableInterface[] {
+    const { responder, log } = this.#options
+    const unusable = listUnusableInterfaces(this.#required, responder)
+    const logged = new Set<string>()
+    for (const one of unusable) {
+      const key = `${one.protocol} ${one.name} ${one.reason}`
+      const where = one.isNodeWide ? 'any interface' : one.name
+      const message = `nothing answers ${one.protocol.toUpperCase()} on ${where} of this node: ${describeUnusable([one])}`
+      // Every interface lacks its link-local address for a second after it comes up, which is no reason for a warning.
+      const level = one.reason === 'noLinkLocal' ? 'info' : 'warn'
+      if (!this.#logged.has(key) && !logged.has(key)) log[level](message, { interface: one.name })
+      logged.add(key)
+    }
+    this.#logged = logged
+    return unusable
+  }
+}
