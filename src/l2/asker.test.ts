@@ -47,11 +47,11 @@ function rig(links: readonly Link[], cannotOpen = '') {
   return { asker, sent, coming, opened }
 }
 
-test('IPv4: it asks everybody, or one, as somebody without an address', () => {
+test('IPv4: broadcast and unicast probes have the address of the link as their sender, never 0.0.0.0', () => {
   const { asker, sent } = rig([LINK])
   asker.ask({ ip: '10.0.0.9', to: null })
   asker.ask({ ip: '10.0.0.9', to: THEIRS })
-  const question = { operation: 'request', source: MINE, senderMac: MINE, senderIp: 0, targetIp: 0x0a00_0009 }
+  const question = { operation: 'request', source: MINE, senderMac: MINE, senderIp: 0x0a00_0001, targetIp: 0x0a00_0009 }
   const to = { ...question, targetMac: '00:00:00:00:00:00' }
   assert.deepEqual(sent.map(decodeArp), [
     { ...to, destination: 'ff:ff:ff:ff:ff:ff' },
