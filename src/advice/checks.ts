@@ -9,6 +9,7 @@ import { type Finding, findingIn } from './finding.ts'
 import { unawareFindings } from './kept-connections.ts'
 import { strictArpFlaw } from './kube-proxy.ts'
 import { deadAmong, unreachedIn, writerOf } from './liveness.ts'
+import { PROBES_SKIPPED } from './look-report.ts'
 import { CONDITION_PREFIX, NODE_CODES, type NodeCode, TORN_CODES } from './node-codes.ts'
 import { type Backends, portFindings } from './pods.ts'
 import { problemFindings } from './problem-findings.ts'
@@ -147,10 +148,17 @@ export const CHECKS: readonly Check[] = [
     title: 'no Pod that was probed refuses the targetPort of its Service',
     find: ({ behind }) => [...behind].flatMap(([service, backends]) => portFindings(service, backends)),
   },
-  ofServices('no speaker hears wrong answers when it asks for an address', ({ state }) => state === 'disputed'),
+  ofServices(
+    qualifyIfUnprobed('no speaker hears wrong answers when it asks for an address', 'no wrong answer is known'),
+    ({ state }) => state === 'disputed',
+  ),
   { group: 'services', title: 'no other machine claims an address', find: findConflicts },
   onNodes('services', 'each health check of a Service passes on some node', 'healthCheckNeverPassed'),
-  onNodes('services', 'no router answers for our addresses by proxy ARP', 'proxyArp'),
+  onNodes(
+    'services',
+    qualifyIfUnprobed('no router answers for our addresses by proxy ARP', 'no proxy ARP is known'),
+    'proxyArp',
+  ),
 ]
 
 function unread(what: string): never {
@@ -158,7 +166,7 @@ function unread(what: string): never {
 }
 
 /** What the speakers have found on their nodes. */
-function onNodes(group: Check['group'], title: string, ...codes: readonly NodeCode[]): Check {
+function onNodes(group: Check['group'], title: Check['title'], ...codes: readonly NodeCode[]): Check {
   const find = ({ states, overview }: Snapshot): readonly Finding[] => {
     const dead = deadAmong(overview.nodes)
     return (states ?? unread('ConfigurationStates')).flatMap((state) => {
@@ -183,6 +191,20 @@ function announcedTitle({ overview: { services } }: Snapshot): string {
   const open = services.filter(({ state, check }) => state === 'assigned' || check === 'unchecked').length
   if (open === 0) return 'all addresses are announced'
   return `no Service is known to be unannounced; ${open} ${open === 1 ? 'is' : 'are'} not confirmed yet`
+}
+
+/** A speaker that sends no probes finds nothing, so the title must not claim that all is well. */
+function qualifyIfUnprobed(title: string, weakerTitle: string): Check['title'] {
+  return ({ states, overview }) => {
+    const dead = deadAmong(overview.nodes)
+    const { length } = (states ?? []).filter(
+      (state) =>
+        conditionOf(state, `${CONDITION_PREFIX}${PROBES_SKIPPED}`)['status'] === 'True' && !dead.has(writerOf(state)),
+    )
+    return length === 0
+      ? title
+      : `${weakerTitle}; not checked: ${length} ${length === 1 ? 'speaker sends' : 'speakers send'} no probes`
+  }
 }
 
 function ofServices(title: Check['title'], isMeant: (row: ServiceRow) => boolean): Check {

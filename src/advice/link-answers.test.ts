@@ -13,6 +13,12 @@ const ROWS: [string, Partial<LinkAnswers>, Parameters<typeof linkStep>[1], strin
   ['a stranger has the address of a Service', { strangers: [MAC] }, WEB, `false ${MAC} answers, and is no Node`],
   ['a stranger has a free address', { strangers: [MAC] }, [], `null ${MAC} answers, and is no Node`],
   ['it is free', {}, [], 'null  nobody answers'],
+  [
+    'no probe was sent',
+    { isSkipped: true },
+    WEB,
+    'null b not checked: probes are turned off, or interface eth0 has no permanent address other than this one',
+  ],
   ['only the owner can ask', { isOwner: true }, WEB, 'null  nobody else answers'],
   ['nobody can ask', { link: '' }, WEB, 'null  no speaker is in the network of the address, so nobody was asked'],
 ]

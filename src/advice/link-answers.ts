@@ -10,6 +10,8 @@ export type LinkAnswers = Readonly<{
   link: string
   /** The node announces the address itself, and does not hear its own answer. */
   isOwner: boolean
+  /** No probe was sent: probes are turned off, or the interface has no permanent address. */
+  isSkipped?: boolean
   nodes: readonly string[]
   /** MAC addresses of other machines. */
   strangers: readonly string[]
@@ -33,7 +35,8 @@ export function readLinkAnswers(json: string): LinkAnswers | null {
       .flatMap((one) => (typeof one === 'string' && NAME.test(one) ? one : []))
   if (!NAME.test(node) || (link !== '' && !NAME.test(link))) return null
   const isOwner = fieldAt(read, 'isOwner') === true
-  return { node, link, isOwner, nodes: namesAt('nodes'), strangers: namesAt('strangers') }
+  const skipped = fieldAt(read, 'isSkipped') === true && { isSkipped: true }
+  return { node, link, isOwner, ...skipped, nodes: namesAt('nodes'), strangers: namesAt('strangers') }
 }
 
 /** The step of `explain address`. `users` are the Services that have the address. */
@@ -42,6 +45,10 @@ export function linkStep(heard: LinkAnswers, users: readonly Pick<ServiceRow, 'a
   const title = 'On the network, just now'
   if (link === '')
     return { title, facts: [fact(null, '', 'no speaker is in the network of the address, so nobody was asked')] }
+  if (heard.isSkipped) {
+    const text = `not checked: probes are turned off, or interface ${link} has no permanent address other than this one`
+    return { title, facts: [fact(null, node, text)] }
+  }
   const announcers = users.flatMap((row) => row.announcers ?? [])
   const owners = new Set(announcers.flatMap((one) => (one.protocol === 'layer2' ? one.node : [])))
   const answers = [

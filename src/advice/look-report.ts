@@ -31,6 +31,8 @@ export type LookReport = Readonly<{
   checked: ReadonlyMap<string, string>
   /** A sentence about machines that answer for many addresses; '' if there are none. */
   proxies: string
+  /** Why some addresses got no probe at all; absent if all did. They count as `inside`. */
+  skipped?: string
 }>
 
 /** The result for an address and its owner. When the address moves, the result no longer fits. */
@@ -38,6 +40,8 @@ export function checkText(result: 'seen' | 'inside', owner: string): string {
   return result === 'seen' ? `${owner} answers` : `${owner} is not checked from outside`
 }
 
+/** The code of the condition that a speaker has while it sends no probes for some of its addresses. */
+export const PROBES_SKIPPED = 'probesSkipped'
 const CHECKED = 'checked'
 const PROGRESS = 'secondLook'
 const PROGRESS_TEXT = /^(\d{1,7}) seen, (\d{1,7}) wrong, (\d{1,7}) not checked yet, (\d{1,7}) not checked from outside$/
@@ -52,7 +56,7 @@ function progressText({ seen, wrong, unchecked, inside }: LookProgress): string 
 }
 
 /** The conditions for a report. A speaker that has nothing to ask for has none. */
-export function findingsOf({ progress, flaws, checked, proxies }: LookReport): readonly Finding[] {
+export function findingsOf({ progress, flaws, checked, proxies, skipped = '' }: LookReport): readonly Finding[] {
   const wrong = FLAW_CODES.map((code) => {
     const own = [...flaws].filter(([, flaw]) => flaw.code === code).toSorted(([a], [b]) => (a < b ? -1 : 1))
     const groups = [...Map.groupBy(own.slice(0, MOST_ADDRESSES), ([, { sentence }]) => sentence)].slice(0, MOST_LINES)
@@ -63,6 +67,7 @@ export function findingsOf({ progress, flaws, checked, proxies }: LookReport): r
   const all = [
     ...wrong,
     { code: 'proxyArp', severity: NODE_CODES.proxyArp, message: proxies },
+    { code: PROBES_SKIPPED, severity: 'warning', message: skipped },
     { code: PROGRESS, severity: 'warning', message: hasDuties ? progressText(progress) : '' },
   ] as const
   return [

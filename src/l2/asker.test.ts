@@ -8,6 +8,7 @@ import type { Link } from '../lib/net.ts'
 import { decode as decodeArp, encode as encodeArp, gratuitous } from './arp.ts'
 import { Asker } from './asker.ts'
 import { decode as decodeNdp, encode as encodeNdp, unsolicited } from './ndp.ts'
+import { selectProbeSource } from './probe-source.ts'
 
 const MINE = '02:00:00:00:00:01'
 const THEIRS = '02:00:00:00:00:02'
@@ -33,6 +34,8 @@ function rig(links: readonly Link[], cannotOpen = '') {
   const coming: Record<NeighborProtocol, Uint8Array[]> = { arp: [], ndp: [] }
   const asker = new Asker({
     links,
+    selectSource: (link, target) =>
+      selectProbeSource(link, target, { nodeAddress: null, isServiceAddress: () => false }),
     openPort(protocol, { name }) {
       if (name === cannotOpen) throw new Fault({ code: 'linkDown' }, 'it is down')
       opened.push(`${protocol} ${name}`)
@@ -69,6 +72,14 @@ test('IPv6: it asks the group of the address, and one by its MAC address', () =>
     { ...to, destination: '33:33:ff:00:00:09' },
     { ...to, destination: THEIRS },
   ])
+})
+
+test('Asker sends nothing and opens no socket on a link without a permanent address', () => {
+  const { asker, sent, opened } = rig([
+    { ...LINK, linkLocal: null, addresses: [{ address: '10.0.0.1', prefixBits: 32 }] },
+  ])
+  const results = ['10.0.0.9', '2001:db8::9'].map((ip) => asker.ask({ ip, to: null }))
+  assert.deepEqual({ results, sent, opened }, { results: [false, false], sent: [], opened: [] })
 })
 
 test('it hears who has an address, and passes over what is no answer', () => {

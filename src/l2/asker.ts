@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Asks which station has an address, and reads the answers. ARP questions have no sender address (RFC 5227 §1.1), so
- * that neighbours learn nothing wrong from them.
+ * Sends ARP and NDP probes, and reads the replies. A probe is the request that an ordinary client would send, from a
+ * permanent address of the link (probe-source.ts). It is never an address conflict probe in the sense of RFC 5227.
  */
 import { Fault } from '../lib/fault.ts'
 import { formatIp } from '../lib/ip.ts'
@@ -11,6 +11,7 @@ import type { Link } from '../lib/net.ts'
 import { BROADCAST_MAC, decode as decodeArp, encode as encodeArp } from './arp.ts'
 import type { Question } from './inquiry.ts'
 import { decode as decodeNdp, encode as encodeNdp, solicitedNode } from './ndp.ts'
+import type { ProbeSourceSelector } from './probe-source.ts'
 import { numberOf, SPOKEN } from './protocol.ts'
 
 /** A station has this address, in canonical text. */
@@ -19,12 +20,12 @@ export type Answer = Readonly<{ ip: string; mac: string }>
 export type AskerOptions = Readonly<{
   /** Only links with an address are used. Links of Pods, of which there may be hundreds, mostly have none. */
   links: Iterable<Link>
+  /** A link for which this returns null gets no probe. */
+  selectSource: ProbeSourceSelector
   /** May throw a Fault: the link is then skipped. */
   openPort(protocol: NeighborProtocol, link: Link): AnswerPort
   log: Log
 }>
-
-type Open = Readonly<{ link: Link; port: AnswerPort }>
 
 /** Answers that are read from a link before other events get their turn, in some 2 ms. In a flood others are lost. */
 const MOST_READ = 512
@@ -33,26 +34,36 @@ const NO_MAC = '00:00:00:00:00:00'
 export class Asker {
   readonly #options: AskerOptions
   readonly #links: readonly Link[]
-  readonly #ports = new Map<NeighborProtocol, readonly Open[]>()
+  /** A socket is opened for the first probe on its link. Null: it could not be opened. */
+  readonly #ports = { arp: new Map<Link, AnswerPort | null>(), ndp: new Map<Link, AnswerPort | null>() }
 
   constructor(options: AskerOptions) {
     this.#options = options
     this.#links = [...options.links].filter(({ addresses }) => addresses.length > 0)
   }
 
-  ask({ ip, to }: Question): void {
-    const protocol = protocolOf(ip)
-    const frameOn = protocol === 'arp' ? arpQuestion : ndpQuestion
-    for (const { link, port } of this.#portsFor(protocol)) port.send(frameOn(link, ip, to))
+  /** Sends a probe on each link that has a source address for it. Returns whether there was such a link. */
+  ask(probe: Question): boolean {
+    const protocol = protocolOf(probe.ip)
+    const encode = protocol === 'arp' ? encodeArpProbe : encodeNdpProbe
+    let isSent = false
+    for (const link of this.#links) {
+      const source = SPOKEN[protocol].isSpokenOn(link) ? this.#options.selectSource(link, probe.ip) : null
+      const port = source === null ? null : this.#openOnce(protocol, link)
+      if (source === null || !port) continue
+      port.send(encode(link, source, probe))
+      isSent = true
+    }
+    return isSent
   }
 
   /** The answers since the last call. */
   *answers(): Generator<Answer> {
-    for (const [protocol, ports] of this.#ports) {
+    for (const protocol of ['arp', 'ndp'] as const) {
       const read = protocol === 'arp' ? arpAnswer : ndpAnswer
-      for (const { port } of ports) {
+      for (const port of this.#ports[protocol].values()) {
         for (let left = MOST_READ; left > 0; left--) {
-          const frame = port.receive()
+          const frame = port?.receive()
           if (!frame) break
           const answer = read(frame)
           if (answer) yield answer
@@ -62,40 +73,40 @@ export class Asker {
   }
 
   close(): void {
-    for (const ports of this.#ports.values()) for (const { port } of ports) port.close()
-    this.#ports.clear()
+    for (const ports of Object.values(this.#ports)) {
+      for (const port of ports.values()) port?.close()
+      ports.clear()
+    }
   }
 
-  #portsFor(protocol: NeighborProtocol): readonly Open[] {
-    const known = this.#ports.get(protocol)
-    if (known) return known
-    const links = this.#links.filter((link) => SPOKEN[protocol].isSpokenOn(link))
-    const ports = links.flatMap((link) => this.#open(protocol, link))
-    this.#ports.set(protocol, ports)
-    return ports
+  #openOnce(protocol: NeighborProtocol, link: Link): AnswerPort | null {
+    const ports = this.#ports[protocol]
+    if (!ports.has(link)) ports.set(link, this.#open(protocol, link))
+    return ports.get(link) ?? null
   }
 
-  #open(protocol: NeighborProtocol, link: Link): Open[] {
+  #open(protocol: NeighborProtocol, link: Link): AnswerPort | null {
     try {
-      return [{ link, port: this.#options.openPort(protocol, link) }]
+      return this.#options.openPort(protocol, link)
     } catch (thrown) {
       if (!(thrown instanceof Fault)) throw thrown
       this.#options.log.debug?.('nobody is asked there', { interface: link.name, error: thrown.message })
-      return []
+      return null
     }
   }
 }
 
-function arpQuestion({ mac }: Link, ip: string, to: string | null): Uint8Array {
+/** Returns an ARP request from `source`, which must come from `selectProbeSource`. */
+export function encodeArpProbe({ mac }: Link, source: string, { ip, to }: Question): Uint8Array {
   const own = mac ?? NO_MAC
-  const from = { source: own, senderMac: own, senderIp: 0 }
+  const from = { source: own, senderMac: own, senderIp: numberOf(source) }
   const target = { destination: to ?? BROADCAST_MAC, targetMac: NO_MAC, targetIp: numberOf(ip) }
   return encodeArp({ operation: 'request', ...from, ...target })
 }
 
-function ndpQuestion({ mac, linkLocal }: Link, ip: string, to: string | null): Uint8Array {
+function encodeNdpProbe({ mac }: Link, source: string, { ip, to }: Question): Uint8Array {
   const { destination, destinationIp } = solicitedNode(ip)
-  const from = { source: mac ?? NO_MAC, sourceIp: linkLocal ?? '::', linkLayer: mac }
+  const from = { source: mac ?? NO_MAC, sourceIp: source, linkLayer: mac }
   return encodeNdp({ type: 'solicitation', ...from, destination: to ?? destination, destinationIp, target: ip })
 }
 

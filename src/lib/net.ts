@@ -27,14 +27,24 @@ export type Link = Readonly<{
   hasMaster: boolean
   /** Index of that interface; null if there is none, or if it is in another namespace. */
   master: number | null
-  /** An IPv6 link-local address in use (not one that is still checked for duplicates), in canonical text. */
+  /**
+   * An IPv6 link-local address in use (not one that is still checked for duplicates), in canonical text. Of several, the
+   * one that is least likely to be a floating address.
+   */
   linkLocal: string | null
+  /** A VRRP daemon may have added `linkLocal`, and may move it to another machine. */
+  linkLocalMayFloat?: boolean
   /** Addresses in use except link-local IPv6 ones, in the kernel's order, at most 64 of each family. */
   addresses: readonly LinkAddress[]
 }>
 
 /** An address in canonical text, and the length of its prefix on the link; the full length: it stands alone. */
-export type LinkAddress = Readonly<{ address: string; prefixBits: number }>
+export type LinkAddress = Readonly<{
+  address: string
+  prefixBits: number
+  /** The address is deprecated, or a VRRP daemon may have added it: it may move to another machine. */
+  mayFloat?: boolean
+}>
 
 /** The first digits of the MAC addresses that move between the machines of a redundant group. */
 const VIRTUAL_MACS = [

@@ -12,6 +12,9 @@ const ROUTES_6 = '/proc/net/ipv6_route'
 const RESOLVER = '/etc/resolv.conf'
 const NEIGHBOURS = '/proc/net/arp'
 const CONNECTIONS = ['/proc/net/tcp', '/proc/net/tcp6']
+const RAW_SOCKETS = ['/proc/net/raw', '/proc/net/raw6']
+/** The table shows the IP protocol of a raw socket as its port: 112 is VRRP, and keepalived uses 51 with `auth_type AH`. */
+const VRRP_SOCKET = /:00(?:70|33)$/
 const STRICT = 1
 /** TCP_LISTEN in the kernel's numbers. */
 const LISTENING = '0A'
@@ -60,6 +63,16 @@ export function nameServersIn(resolver: string): readonly string[] {
 /** Whether a program listens on this TCP port. */
 export function isListenedOn(port: number): boolean {
   return CONNECTIONS.some((path) => listensIn(read(path), port))
+}
+
+/** The IPv4 default gateway that has this MAC address in the kernel's neighbour table; null if there is none. */
+export function findGatewayByMac(mac: string): string | null {
+  return gatewaysIn(read(ROUTES), '').find((gateway) => macOf(gateway) === mac) ?? null
+}
+
+/** Whether a program in this network namespace speaks VRRP, as keepalived does with multicast and with unicast peers. */
+export function isVrrpRunning(): boolean {
+  return RAW_SOCKETS.some((path) => rowsOf(read(path)).some(([, local = '']) => VRRP_SOCKET.test(local)))
 }
 
 /** The MAC address for an IPv4 address of a directly attached network, as the kernel knows it; null if unknown. */

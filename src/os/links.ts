@@ -3,6 +3,7 @@
 import { Fault } from '../lib/fault.ts'
 import type { Link, Links } from '../lib/net.ts'
 import { systemFault } from './fault.ts'
+import { isVrrpRunning } from './kernel-readings.ts'
 import { type Handle, loadNative } from './native.ts'
 import { decodeLinks } from './netlink.ts'
 
@@ -59,7 +60,7 @@ class LinuxLinks implements Links {
   #read(): Link[] {
     const dump = this.#native.linksDump()
     if (typeof dump === 'number') throw systemFault(dump, 'list the network interfaces')
-    return decodeLinks(dump)
+    return decodeLinks(dump, { hasVrrp: isVrrpRunning() })
   }
 
   /** The first change is read immediately; changes during the pause are read together when it ends. */

@@ -36,15 +36,24 @@ const FAMILIES = new Map<number | undefined, Family>([
 ])
 const ADDR_ADDRESS = 1
 const ADDR_LOCAL = 2
+const ADDR_CACHE_INFO = 6
+/** Offset of `cstamp` in struct ifa_cacheinfo: when the address was added, in hundredths of a second since boot. */
+const CREATED_AT = 8
 const ADDR_FLAGS = 8
+/** IFA_F_NODAD. keepalived sets it, so that an address works as soon as it has moved. */
+const NO_DAD = 0x02
+/** IFA_F_DEPRECATED. kube-vip sets it, so that the kernel does not choose the address as a source. */
+const DEPRECATED = 0x20
+/** IFA_F_PERMANENT: the address has no lifetime, so it does not come from a DHCP lease. */
+const NO_LIFETIME = 0x80
 /** IFA_F_DADFAILED and IFA_F_TENTATIVE: another host has the address, or may have it. */
 const NOT_USABLE = 0x08 | 0x40
 
 /**
- * Returns the links in a series of messages, each with its usable addresses: the lowest link-local one, and the others
- * in their order. Skips other messages, and a truncated one at the end.
+ * Returns the links in a series of messages, each with its usable addresses: one link-local address, and the others
+ * in their order. Skips other messages, and a truncated one at the end. `hasVrrp`: a VRRP daemon runs on this machine.
  */
-export function decodeLinks(bytes: Uint8Array): Link[] {
+export function decodeLinks(bytes: Uint8Array, { hasVrrp = false } = {}): Link[] {
   const links: Link[] = []
   const found = new Map<number, Addresses>()
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
@@ -56,20 +65,22 @@ export function decodeLinks(bytes: Uint8Array): Link[] {
     if (type === NEWLINK) {
       const link = decodeLink(body)
       if (link) links.push(link)
-    } else if (type === NEWADDR) noteAddress(body, found)
+    } else if (type === NEWADDR) noteAddress(body, found, hasVrrp)
     at += (length + 3) & ~3
   }
   return links.map((link) => {
     const addresses = found.get(link.index)
     if (!addresses) return link
     const { linkLocal, others } = addresses
-    return { ...link, linkLocal: linkLocal === null ? null : formatIp(linkLocal), addresses: others }
+    const floating = hasVrrp && linkLocal?.skipsDad && { linkLocalMayFloat: true }
+    return { ...link, linkLocal: linkLocal && formatIp(linkLocal.ip), ...floating, addresses: others }
   })
 }
 
-type Addresses = { linkLocal: Ip | null; readonly others: LinkAddress[] }
+type LinkLocal = Readonly<{ ip: Ip; skipsDad: boolean; createdCs: number }>
+type Addresses = { linkLocal: LinkLocal | null; readonly others: LinkAddress[] }
 
-function noteAddress(bytes: Uint8Array, found: Map<number, Addresses>): void {
+function noteAddress(bytes: Uint8Array, found: Map<number, Addresses>, hasVrrp: boolean): void {
   const family = FAMILIES.get(bytes[0])
   if (bytes.length < ADDR_BYTES || !family) return
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
@@ -78,17 +89,32 @@ function noteAddress(bytes: Uint8Array, found: Map<number, Addresses>): void {
   const [address, local] = [ADDR_ADDRESS, ADDR_LOCAL].map((type) => ipOf(attributes.get(type), family))
   const own = local ?? address
   // The header has room for eight bits of the flags, and kernels before 3.14 send only these.
-  if (!own || ((readNumber(attributes.get(ADDR_FLAGS)) ?? view.getUint8(2)) & NOT_USABLE) !== 0) return
+  const flags = readNumber(attributes.get(ADDR_FLAGS)) ?? view.getUint8(2)
+  if (!own || (flags & NOT_USABLE) !== 0) return
   const index = view.getUint32(4, true)
   const addresses = found.get(index) ?? { linkLocal: null, others: [] }
   found.set(index, addresses)
-  if (!isLinkLocal(own))
-    addresses.others.push({
-      address: formatIp(own),
-      prefixBits: sharedBits({ own, theirs: address ?? own }, view.getUint8(1)),
-    })
-  // Take the lowest one, so that another order in the kernel's list causes no change.
-  else if (!addresses.linkLocal || own.bits < addresses.linkLocal.bits) addresses.linkLocal = own
+  if (isLinkLocal(own)) {
+    const createdCs = readNumber(attributes.get(ADDR_CACHE_INFO)?.subarray(CREATED_AT, CREATED_AT + 4)) ?? 0
+    const candidate = { ip: own, skipsDad: (flags & NO_DAD) !== 0, createdCs }
+    if (!addresses.linkLocal || isPreferred(candidate, addresses.linkLocal)) addresses.linkLocal = candidate
+    return
+  }
+  const mayFloat = (flags & DEPRECATED) !== 0 || (hasVrrp && (flags & NO_LIFETIME) !== 0)
+  addresses.others.push({
+    address: formatIp(own),
+    prefixBits: sharedBits({ own, theirs: address ?? own }, view.getUint8(1)),
+    ...(mayFloat && { mayFloat }),
+  })
+}
+
+/**
+ * A link gets its own link-local address when it comes up, and checks it for duplicates. A floating one, such as VRRP's
+ * fe80::1, comes later and skips that check. The lower address breaks ties, so that the kernel's order does not matter.
+ */
+function isPreferred(one: LinkLocal, other: LinkLocal): boolean {
+  if (one.skipsDad !== other.skipsDad) return other.skipsDad
+  return one.createdCs === other.createdCs ? one.ip.bits < other.ip.bits : one.createdCs < other.createdCs
 }
 
 /** The kernel's length belongs to the prefix of the peer, which may not contain our address. */

@@ -108,7 +108,10 @@ class LinuxRouters implements Routers {
   }
 }
 
-/** Messages need a link-local source address (RFC 4861 §4.2), and are sent to groups. */
-function isUsable({ up, carrier, multicast, linkLocal, mac }: Link): boolean {
-  return up && carrier && multicast && linkLocal !== null && !hasVirtualMac({ mac })
+/**
+ * Messages need a link-local source address (RFC 4861 §4.2), and are sent to groups. The source must not be a floating
+ * address: our router lifetime of 0 would make hosts delete their default route through it (§6.3.4).
+ */
+function isUsable({ up, carrier, multicast, linkLocal, linkLocalMayFloat, mac }: Link): boolean {
+  return up && carrier && multicast && linkLocal !== null && !linkLocalMayFloat && !hasVirtualMac({ mac })
 }

@@ -3,9 +3,12 @@
  * Runs in a network namespace of its own: the second look of one of three speakers, whose questions the kernel answers at the
  * other end of a veth pair. The first round is played fast. Prints a LookCost.
  */
+import { writeFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { selectProbeSource } from '../../src/l2/probe-source.ts'
 import { type Clock, systemClock } from '../../src/lib/clock.ts'
 import { createLog } from '../../src/lib/log.ts'
+import type { Link } from '../../src/lib/net.ts'
 import { openAnswerPort } from '../../src/os/answer-port.ts'
 import { openLinks } from '../../src/os/links.ts'
 import { Questions } from '../../src/programs/speaker/look/questions.ts'
@@ -25,6 +28,8 @@ const WINDOWS = forExtent({ test: 3, bench: 9, record: 21 })
 ip('link', 'add', 'eth0', 'type', 'veth', 'peer', 'owner', 'address', OWNER_MAC)
 ip('address', 'add', '198.18.255.1/16', 'dev', 'eth0')
 for (const link of ['lo', 'eth0', 'owner']) ip('link', 'set', link, 'up')
+// Both ends share one kernel, which otherwise ignores a request from one of its own addresses.
+writeFileSync('/proc/sys/net/ipv4/conf/owner/accept_local', '1')
 ip('route', 'add', 'local', '198.18.0.0/22', 'dev', 'lo')
 
 /** While `isFast`, timers fire at once, and the time jumps. */
@@ -51,11 +56,17 @@ const openPort: typeof openAnswerPort = (...place) => {
   const port = openAnswerPort(...place)
   return { ...port, send: (frame) => (asked++, port.send(frame)) }
 }
-const questions = new Questions({ ...common, ring: () => ring, links, excludeInterfaces: [], openPort })
+const probeSources = {
+  isEnabled: true,
+  select: (link: Link, target: string) =>
+    selectProbeSource(link, target, { nodeAddress: null, isServiceAddress: () => false }),
+}
+const questions = new Questions({ ...common, probeSources, ring: () => ring, links, excludeInterfaces: [], openPort })
 const stations = new Stations({ ...common, questions, nodes: () => new Map(), told: () => told })
 const look = new SecondLook({
   ...common,
   stations,
+  isEnabled: true,
   ring: { port: 7946, standingOf: () => 'ours' },
   dutiesOf: (address) => [{ ip: address, owner: 'node-2', interfaces: 'all' }],
   linkFor: (duty) => stations.linkTo(duty.ip),

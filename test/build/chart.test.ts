@@ -32,6 +32,7 @@ const withLayer2 = (values: string) =>
   render(`{speaker: {layer2: {${values}}}}`, '--show-only', 'templates/speaker.yaml')
 
 test('the values of speaker.layer2 become flags, and a wrong failback is refused', () => {
+  assert.match(withLayer2('probes: false'), /- --l2-probes=false\n/)
   assert.match(withLayer2('failback: 10m, evenSpread: true'), /- --l2-failback=10m\n +- --l2-even-spread\n/)
   assert.throws(() => withLayer2('failback: never'), /failback/)
 })

@@ -1,19 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Questions on a real wire, to our own reflex and to a kernel; answer-port.test.ts runs this in a network namespace. */
 import assert from 'node:assert/strict'
+import { writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { type Answer, Asker } from '../../src/l2/asker.ts'
+import { type ProbeSourceSelector, selectProbeSource } from '../../src/l2/probe-source.ts'
 import { createLog } from '../../src/lib/log.ts'
 import { openAnswerPort } from '../../src/os/answer-port.ts'
 import { openLinks } from '../../src/os/links.ts'
 import { openNeighborReflex } from '../../src/os/neighbor-reflex.ts'
 import { enableIpv6, ip, macOf, makeWire, sleep, until } from '../lab/wire-namespace.ts'
 
+const selectSource: ProbeSourceSelector = (link, target) =>
+  selectProbeSource(link, target, { nodeAddress: null, isServiceAddress: () => false })
+
 test('who answers for an address of a Service is heard, by ARP and by NDP, and a kernel for its own', async () => {
   makeWire('near', 'far')
   for (const name of ['near', 'far']) enableIpv6(name)
   ip('address', 'add', '10.0.0.1/24', 'dev', 'near')
   ip('address', 'add', '10.0.0.2/24', 'dev', 'far')
+  // Both ends share one kernel, which otherwise ignores a request from one of its own addresses.
+  writeFileSync('/proc/sys/net/ipv4/conf/far/accept_local', '1')
   const links = openLinks()
   const linkOf = (name: string) => links.list().find((link) => link.name === name && link.linkLocal !== null)
   await until(() => linkOf('near') !== undefined && linkOf('far') !== undefined, 'link-local addresses')
@@ -23,7 +30,7 @@ test('who answers for an address of a Service is heard, by ARP and by NDP, and a
   for (const protocol of ['arp', 'ndp'] as const) reflex.attach(protocol, far)
   const claimed = ['10.9.9.9', '2001:db8::9']
   reflex.update(claimed.map((address) => ({ ip: address, reach: 'all' })))
-  const asker = new Asker({ links: [near], openPort: openAnswerPort, log: createLog('none') })
+  const asker = new Asker({ links: [near], selectSource, openPort: openAnswerPort, log: createLog('none') })
   const asked = ['10.0.0.2', ...claimed, '10.9.9.8', '2001:db8::8']
   const ask = async (to: string | null): Promise<Answer[]> => {
     for (const address of asked) asker.ask({ ip: address, to })

@@ -17,7 +17,7 @@ test('a silent machine, a filter on the switch, kube-proxy without strictARP and
   const scene = await buildLookScene({ nodes, addresses: [healthy, taken, dark, bound, ...proxied] })
   await giveAddresses(scene, 'visitor', [taken])
   await giveAddresses(scene, 'node-2', [bound]) // as kube-proxy does in IPVS mode
-  // The proxy ARP of Linux ignores questions without a sender address. With local routes it answers as other routers do.
+  // With local routes the kernel answers at once, and only for these addresses.
   await scene.host('client').run(['ip', '-batch', '-'], proxied.map((ip) => `route add local ${ip} dev lo`).join('\n'))
   const filter = `chain in { type filter hook ingress device node-1 priority 0; arp saddr ip ${dark} drop; }`
   await run(['nft', '-f', '-'], `table netdev switch { ${filter}; }`)
@@ -35,5 +35,5 @@ test('a silent machine, a filter on the switch, kube-proxy without strictARP and
     ],
   )
   const learnt = await scene.host('visitor').run(['ip', '-4', 'neighbour'])
-  assert.equal(learnt.trim(), '', 'the machine that was asked has learnt nothing')
+  assert.match(learnt.trim(), new RegExp(`^198.18.255.2 dev eth0 lladdr ${scene.macOf('node-2')} \\w+$`))
 })

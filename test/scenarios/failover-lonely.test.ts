@@ -2,6 +2,7 @@
 /** A speaker that reaches none of the others, though they answer clients, in simulated time. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { decode, encode } from '../../src/l2/arp.ts'
 import { supervise } from '../../src/lib/supervise.ts'
 import { SpeakerCluster, serviceObjects } from '../sim/speaker-node-cluster.ts'
 
@@ -61,4 +62,17 @@ test('two nodes that do not hear each other for a while: neither answers for wha
   cluster.network.heal()
   await cluster.advance(5000)
   assert.deepEqual([record.end().changes, cluster.said('othersAnswer')], [0, 2])
+})
+
+test('a router that answers for a dead node by proxy ARP does not delay the failover', async () => {
+  const cluster = await SpeakerCluster.of({ nodes: 2 })
+  const mac = '02:00:00:00:00:ff'
+  cluster.proxyArp = (frame) => {
+    const request = decode(frame)
+    assert.ok(!('malformed' in request))
+    const to = { destination: request.senderMac, targetMac: request.senderMac, targetIp: request.senderIp }
+    return [encode({ operation: 'reply', source: mac, senderMac: mac, senderIp: request.targetIp, ...to })]
+  }
+  cluster.crash(cluster.node(0))
+  assert.ok(await cluster.ownedOnceWithin(1000))
 })

@@ -17,6 +17,11 @@ import { PlainMember } from '../sim/speaker-node-plain.ts'
 
 const STRANGER = '02:00:00:00:00:ff'
 
+function isFromMachine(frame: Uint8Array): boolean {
+  const reply = decode(frame)
+  return !('malformed' in reply) && reply.senderMac === STRANGER
+}
+
 /** Speakers that are in the network of the addresses, and look. */
 class Looking {
   readonly cluster: SpeakerCluster
@@ -26,6 +31,8 @@ class Looking {
   readonly reports: LookReport[] = []
   /** Machines besides the speakers: for which addresses each answers, by its MAC address. */
   readonly machines = new Map<string, (ip: string) => boolean>()
+  /** How long the reply of the machine STRANGER takes. */
+  machineDelayMs = 0
   /** For which addresses the speakers and their nodes are not heard. */
   isDropped: (ip: string) => boolean = () => false
 
@@ -58,9 +65,17 @@ class Looking {
     return this.events.map(({ reason, message }) => `${reason} ${message}`)
   }
 
-  #equip({ name, speaker, membership, links }: SpeakerNode): void {
-    const around = { membership, clock: this.cluster.clock, log: createLog('none') }
-    const openPort = () => new SimAnswerPort((frame) => this.#answers(name, frame))
+  #equip({ name, speaker, membership, links, probeSources }: SpeakerNode): void {
+    const around = { membership, probeSources, clock: this.cluster.clock, log: createLog('none') }
+    const openPort = () => {
+      const port: SimAnswerPort = new SimAnswerPort((frame) => {
+        const replies = this.#answers(name, frame)
+        const late = replies.filter((reply) => this.machineDelayMs > 0 && isFromMachine(reply))
+        for (const reply of late) this.cluster.clock.after(this.machineDelayMs, () => port.deliver(reply))
+        return replies.filter((reply) => !late.includes(reply))
+      })
+      return port
+    }
     const asking = openStations({ ...around, view: speaker.view, links, excludeInterfaces: [], openPort })
     const look = openLook({ ...around, ...asking, speaker, links })
     look.listen({ report: (report) => this.reports.push(report), event: (event) => this.events.push(event) })
@@ -90,7 +105,7 @@ test('a healthy cluster: all is seen, at most five times a second, and only the 
   await cluster.advance(255_000)
   assert.deepEqual([looking.reports.length, looking.events], [2, []])
   assert.ok(questions.every(({ atMs }, at) => atMs - (questions[at - 5]?.atMs ?? Number.NEGATIVE_INFINITY) >= 1000))
-  assert.ok(questions.every(({ senderIp }) => senderIp === 0))
+  assert.deepEqual(new Set(questions.map(({ senderIp }) => senderIp)), new Set([0x0a00_0001, 0x0a00_0002]))
 
   assert.ok(questions.length > 800 && questions.length < 200 + 2 * 75 * 5, 'each repeats up to 75 a minute')
 
@@ -222,4 +237,52 @@ test("MetalLB's speaker answers on an interface where its Node is not heard: tha
   await looking.cluster.advance(60_000)
   const theirs = looking.cluster.ips.filter((ip) => plain.answers(ip)).length
   assert.deepEqual([looking.said, looking.progress], [[], { seen: 40 - theirs, inside: theirs }])
+})
+
+for (const { name, answersFor, expected } of [
+  { name: 'a proxy for all addresses', answersFor: () => true, expected: ['proxyArp', 'proxyArp'] },
+  { name: 'a host with one address', answersFor: (ip: string) => ip === '10.20.0.3', expected: ['addressConflict'] },
+]) {
+  test(`probes find ${name} whose replies take 800 ms`, async () => {
+    const looking = await Looking.of([{}, {}], { services: 20 })
+    looking.machines.set(STRANGER, answersFor)
+    looking.machineDelayMs = 800
+    await looking.cluster.advance(20_000)
+    assert.deepEqual(
+      looking.events.map(({ reason }) => reason),
+      expected,
+    )
+  })
+}
+
+const withAddress = (address: string, prefixBits: number) => ({
+  links: [{ name: 'eth0', addresses: [{ address, prefixBits }] }],
+})
+
+for (const { name, settings, reason } of [
+  { name: 'with --l2-probes=false', settings: { probes: false }, reason: /--l2-probes=false/ },
+  {
+    name: 'with only a /32 that is not the address of its Node',
+    settings: withAddress('10.9.9.9', 32),
+    reason: /no permanent address/,
+  },
+  { name: 'with only the address of a Service', settings: withAddress('10.20.0.3', 8), reason: /no permanent address/ },
+]) {
+  test(`a speaker ${name} sends no probe, and reports that nothing is checked`, async () => {
+    const looking = await Looking.of([settings])
+    await looking.cluster.advance(5000)
+    assert.deepEqual([looking.questions, looking.progress], [[], { inside: 8 }])
+    assert.match(looking.reports.at(-1)?.skipped ?? '', reason)
+  })
+}
+
+test('a speaker resumes probing when its interface gets a permanent address', async () => {
+  const looking = await Looking.of([withAddress('10.9.9.9', 32)])
+  await looking.cluster.advance(5000)
+  looking.cluster.plug(looking.cluster.node(0), withAddress(addressOf(0), 8).links)
+  await looking.cluster.advance(40_000)
+  assert.deepEqual(
+    looking.reports.map(({ skipped }) => skipped !== undefined),
+    [true, false],
+  )
 })

@@ -17,6 +17,11 @@ export class SimAnswerPort implements AnswerPort {
     this.#answers.push(...this.#ask(frame))
   }
 
+  /** Queues a reply that arrives later than its request. */
+  deliver(frame: Uint8Array): void {
+    this.#answers.push(frame)
+  }
+
   receive(): Uint8Array | null {
     return this.#answers.shift() ?? null
   }

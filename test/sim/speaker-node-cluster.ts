@@ -38,6 +38,7 @@ export type NodeSettings = Readonly<{
   name?: string
   healthy?: readonly number[]
   calm?: SpeakerNodeOptions['calm']
+  probes?: boolean
 }>
 
 /** The name of a link, or what differs from a working one that has the node's address. */
@@ -55,6 +56,8 @@ export class SpeakerCluster {
   readonly nodes: SpeakerNode[] = []
   /** Besides those of the nodes. */
   readonly strangers: Station[] = []
+  /** The replies of a router to a speaker's probe. */
+  proxyArp: (frame: Uint8Array) => readonly Uint8Array[] = () => []
   readonly random: () => number
 
   constructor(options: ClusterOptions) {
@@ -96,7 +99,7 @@ export class SpeakerCluster {
   /** A speaker on a node, not begun yet. After `crash` and `terminate` the next one. */
   async add(
     number: number,
-    { key = null, links = ['eth0'], name = nameOf(number), healthy = [], calm }: NodeSettings = {},
+    { key = null, links = ['eth0'], name = nameOf(number), healthy = [], calm, probes }: NodeSettings = {},
   ): Promise<SpeakerNode> {
     const bind = { address: addressOf(number), port: RING_PORT }
     const config: RingConfig = { gossip: LAN, bind, key, watch: WATCH }
@@ -104,12 +107,16 @@ export class SpeakerCluster {
       name,
       config,
       calm,
+      probes,
       links: links.map((link, at) => linkOf(number, link, at)),
       api: this.api,
       clock: this.clock,
       network: this.network.host(bind.address),
       random: this.random,
-      ask: (frame) => this.nodes.flatMap((other) => (other === node ? [] : other.answersTo(frame))),
+      ask: (frame) => [
+        ...this.nodes.flatMap((other) => (other === node ? [] : other.answersTo(frame))),
+        ...this.proxyArp(frame),
+      ],
     })
     for (const port of healthy) node.healthy.add(port)
     this.nodes[number] = node

@@ -8,6 +8,7 @@ import { createLog } from '../../src/lib/log.ts'
 import type { Link } from '../../src/lib/net.ts'
 import type { ObjectSource } from '../../src/lib/object.ts'
 import type { Network } from '../../src/lib/sockets.ts'
+import { ProbeSources } from '../../src/programs/speaker/layer2/probe-sources.ts'
 import { nodeDiscovery } from '../../src/programs/speaker/ring/discovery.ts'
 import {
   type MembershipOptions,
@@ -31,6 +32,8 @@ export type SpeakerNodeOptions = Readonly<{
   name: string
   config: RingConfig
   calm?: Pick<MembershipOptions, 'failback' | 'spreads'> | undefined
+  /** --l2-probes; on by default. */
+  probes?: boolean | undefined
   links: readonly Link[]
   api: MemoryObjects
   clock: SimClock
@@ -48,6 +51,7 @@ export class SpeakerNode {
   readonly speaker: Speaker
   readonly membership: OpenMembership
   readonly links: SimLinks
+  readonly probeSources: ProbeSources
   /** Ports at which a health check is answered here. */
   readonly healthy = new Set<number>()
   /** What it says, from level `info` on. */
@@ -88,6 +92,8 @@ export class SpeakerNode {
       membership,
     }
     this.speaker = new Speaker({ ...meaning, ...reads })
+    this.probeSources = ring.probeSources
+    this.probeSources.follow(this.speaker)
   }
 
   /** Its sockets are bound; it has not begun. */
@@ -171,6 +177,7 @@ type OpenRing = Readonly<{
   watch: SimBfdReflex
   links: SimLinks
   responder: Responder
+  probeSources: ProbeSources
   healthy: Set<number>
   log: ReturnType<typeof createLog>
   lines: readonly LogLine[]
@@ -187,6 +194,7 @@ async function openRing(
   const lines: LogLine[] = []
   const log = createLog('info', (line) => lines.push(JSON.parse(line)))
   const responder = new Responder({ reflex, links, clock: program, log, excludeInterfaces: [] })
+  const probeSources = new ProbeSources({ isEnabled: options.probes ?? true })
   const membership = await openMembership({
     ...options.calm,
     responder,
@@ -196,6 +204,7 @@ async function openRing(
     links,
     mute: false,
     excludeInterfaces: [],
+    probeSources,
     probesAnyPort: true,
     drainOnCordon: false,
     log,
@@ -211,7 +220,7 @@ async function openRing(
           healthy.has(port) ? { ok: true } : { ok: false, reason: 'refused' },
     },
   })
-  return { membership, reflex, responder, watch, links, healthy, log, lines }
+  return { membership, reflex, responder, probeSources, watch, links, healthy, log, lines }
 }
 
 /** News of objects wait while the process that is to hear them stands still. */

@@ -243,6 +243,8 @@ speaker:
     failback: immediate
     # No node gets more than 1.25 times the average number of addresses.
     evenSpread: false
+    # Send ARP and NDP requests to check who answers for the addresses of pools (docs/packets.md). Each speaker decides alone.
+    probes: true
   # `reject`: nodes reject packets for ports that no Service has. `find`: they also keep TCP connections open when an
   # address moves (docs/guides/connections.md). Both add a container with NET_ADMIN.
   connections: "off"

@@ -128,6 +128,10 @@ export const SPEAKER_FLAGS = {
     help: 'give no node more than 1.25 times the average number of Layer 2 addresses',
     initial: false,
   }),
+  'l2-probes': toggle({
+    help: 'send ARP and NDP requests to check who answers for the addresses of pools',
+    initial: true,
+  }),
   connections: choice({
     help: 'what the program connections does: off, reject (packets for ports without a Service) or find (open connections, too)',
     initial: 'off',

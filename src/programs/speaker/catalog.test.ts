@@ -92,3 +92,21 @@ test('a Service of another class is not announced at the address of one of ours,
   assert.deepEqual(catalog.apply({ type: 'applied', object: web }), ['default/web', 'default/gw'])
   assert.equal(known(), 'default/web')
 })
+
+test('Catalog.hasAddress follows the addresses of Services of any class', () => {
+  const catalog = new Catalog({ classes: [] })
+  const status = { loadBalancer: { ingress: [{ ip: '192.0.2.1' }] } }
+  const [ours, other] = [service('ours'), service('other', { loadBalancerClass: 'example.com/other' })]
+  const results = (
+    [
+      { type: 'applied', object: { ...ours, status } },
+      { type: 'applied', object: { ...other, status } },
+      { type: 'applied', object: ours },
+      { type: 'deleted', object: other },
+    ] as const
+  ).map((event) => {
+    catalog.apply(event)
+    return catalog.hasAddress('192.0.2.1')
+  })
+  assert.deepEqual(results, [true, true, true, false])
+})

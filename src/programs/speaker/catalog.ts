@@ -17,6 +17,8 @@ type Slice = Readonly<{ name: string; serving: readonly Endpoint[] }>
 
 /** Only the controller needs the defaults that an API server would add to a file. */
 const AS_IT_IS = { fillDefaults: false }
+/** A node has few addresses, but they may change. At this size the cache of `hasAddress` is cleared. */
+const MAX_TRACKED_ADDRESSES = 256
 const NO_SLICES: readonly Slice[] = []
 
 /**
@@ -38,6 +40,8 @@ export class Catalog {
   readonly #slices = new Map<string, readonly Slice[]>()
   /** `namespace/name` of a slice → key of its Service. */
   readonly #serviceOf = new Map<string, string>()
+  /** For each address that was passed to `hasAddress`, the keys of the Services that have it. */
+  readonly #tracked = new Map<string, Set<string>>()
 
   constructor({ classes }: { classes: readonly string[] }) {
     this.#classes = classes
@@ -73,6 +77,24 @@ export class Catalog {
     return this.#services.keys()
   }
 
+  /**
+   * Whether a Service of any class has this IPv4 address in `status.loadBalancer.ingress`. Only the first call for an address
+   * visits all Services. An index of all addresses would cost memory for each Service, and callers need only the node's own.
+   */
+  hasAddress(address: string): boolean {
+    let keys = this.#tracked.get(address)
+    if (!keys) {
+      if (this.#tracked.size >= MAX_TRACKED_ADDRESSES) this.#tracked.clear()
+      keys = new Set(this.#services.keys().filter((key) => this.#hasIngress(key, address)))
+      this.#tracked.set(address, keys)
+    }
+    return keys.size > 0
+  }
+
+  #hasIngress(key: string, address: string): boolean {
+    return this.#services.get(key)?.service.ingress.some(({ ip }) => ip === address) ?? false
+  }
+
   /** Problems of unreadable Services. Their last readable version stays announced. */
   problems(): readonly Problem[] {
     return [...this.#problems.values()].flat()
@@ -86,6 +108,10 @@ export class Catalog {
     else if (parsed && (handles(this.#classes, parsed.service) || parsed.service.ingress.length > 0)) {
       this.#services.set(key, { service: parsed.service, uid: object.metadata.uid ?? '' })
     } else this.#services.delete(key)
+    for (const [address, keys] of this.#tracked) {
+      if (this.#hasIngress(key, address)) keys.add(key)
+      else keys.delete(key)
+    }
     return [key, ...this.#index(key), ...this.mixedGates.set(key, this.#services.get(key)?.service)]
   }
 

@@ -17,6 +17,7 @@ import { speakerDocuments } from './documents.ts'
 import { Conflicts } from './layer2/conflicts.ts'
 import { readExcludedInterfaces } from './layer2/exclude-interfaces.ts'
 import { openResponder } from './layer2/open-responder.ts'
+import { ProbeSources } from './layer2/probe-sources.ts'
 import { openLook } from './look/open-look.ts'
 import { openStations } from './look/open-stations.ts'
 import { whoHas } from './look/who-has.ts'
@@ -133,7 +134,8 @@ async function openParts(flags: SpeakerFlags, environment: Configured, log: Log)
   const opened = openResponder({ log, excludeInterfaces, repeatS, pauseMs: pauseLimitMs(config) })
   const { responder, links, mute } = opened
   const { ignoreExcludeLabel, drainOnCordon } = bgp
-  const common = { node, log, links, excludeInterfaces, drainOnCordon }
+  const probeSources = new ProbeSources({ isEnabled: flags['l2-probes'] })
+  const common = { node, log, links, excludeInterfaces, drainOnCordon, probeSources }
   const probesAnyPort = flags['health-check-annotation']
   const calm = { failback: flags['l2-failback'], spreads: flags['l2-even-spread'] }
   const membership =
@@ -161,6 +163,7 @@ async function openParts(flags: SpeakerFlags, environment: Configured, log: Log)
     ignoreExcludeLabel,
     drainOnCordon,
   })
+  probeSources.follow(speaker)
   const { stations, questions } = openStations({ ...common, view: speaker.view, membership })
   const look = openLook({ speaker, membership, questions, stations, links, clock, log })
   // The kernel knows the Nodes that the ring looks for, before anybody has asked for them.

@@ -214,7 +214,7 @@ export class Speaker {
   }
 
   /** The Services that this speaker knows. */
-  get services(): Pick<Catalog, 'get' | 'keys'> {
+  get services(): Pick<Catalog, 'get' | 'keys' | 'hasAddress'> {
     return this.#catalog
   }
 

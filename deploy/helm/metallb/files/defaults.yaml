@@ -235,6 +235,7 @@ speaker.excludeInterfaces.names:
 speaker.ignoreExcludeLB: false
 speaker.layer2.failback: immediate
 speaker.layer2.evenSpread: false
+speaker.layer2.probes: true
 speaker.connections: off
 speaker.extraContainers: []
 connections.packetsPerSecond: 100000

@@ -321,6 +321,7 @@ speaker:
   layer2:
     failback:
     evenSpread:
+    probes:
   tlsMinVersion:
   tlsCipherSuites:
   wanConfig:

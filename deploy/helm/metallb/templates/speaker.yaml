@@ -66,6 +66,9 @@ spec:
             {{- if (.layer2).evenSpread }}
             - --l2-even-spread
             {{- end }}
+            {{- if eq (toString (.layer2).probes) "false" }}
+            - --l2-probes=false
+            {{- end }}
             {{- if $connections }}
             - --connections={{ $connections }}
             {{- end }}

@@ -5,6 +5,7 @@
  * answers for the address, or if nobody does.
  */
 import { setInterval } from 'node:timers/promises'
+import { numberOf } from '../../../l2/protocol.ts'
 import { Fault } from '../../../lib/fault.ts'
 import { parseIp } from '../../../lib/ip.ts'
 import type { AnswerPort } from '../../../lib/neighbors.ts'
@@ -30,12 +31,11 @@ export type Attempt = { readonly atMs: number; isAccepted: boolean }
 export async function main(place: string, options: ProbeOptions): Promise<void> {
   const { ip, port } = placeOf(place)
   const links = openLinks()
-  const way = await findWay(ip, links.list())
+  // In the Pod of a speaker, the memberlist's address is that of the Node.
+  const way = await findWay(ip, links.list(), process.env['METALLB_ML_BIND_ADDR'] ?? null)
   links.close()
-  const own = way.link.addresses.map(({ address }) => parseIp(address)).find((each) => each?.family === 'ipv4')
-  if (!own) throw new Fault({ code: 'noAddress' }, `interface ${way.link.name} has no IPv4 address`)
   const tcp = openTcpPort(ip, way.link)
-  const from = { mac: way.link.mac ?? '', ip: Number(own.bits) }
+  const from = { mac: way.link.mac ?? '', ip: numberOf(way.source) }
   const questions = await ask({ way, tcp, from, to: { ip, port } }, options)
   tcp.close()
   way.close()

@@ -2,17 +2,21 @@
 /** The way to an IPv4 address: the link on which somebody answers for it, or else the default gateway. */
 import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { BROADCAST_MAC, decode, encode } from '../../../l2/arp.ts'
+import { decode } from '../../../l2/arp.ts'
+import { encodeArpProbe } from '../../../l2/asker.ts'
+import { selectProbeSource } from '../../../l2/probe-source.ts'
 import { localLinks } from '../../../l2/scan.ts'
 import { Fault } from '../../../lib/fault.ts'
+import { formatIp } from '../../../lib/ip.ts'
 import type { AnswerPort } from '../../../lib/neighbors.ts'
 import type { Link } from '../../../lib/net.ts'
 import { openAnswerPort } from '../../../os/answer-port.ts'
 
-const NO_MAC = '00:00:00:00:00:00'
 const ROUTES = '/proc/net/route'
 const PATIENCE_MS = 1000
 const PAUSE_MS = 20
+
+type Sender = Readonly<{ link: Link; source: string }>
 
 /**
  * Knows the MAC address as a client's kernel does: it believes whoever announces the address, and asks again if there are
@@ -20,12 +24,15 @@ const PAUSE_MS = 20
  */
 export class Way {
   readonly link: Link
+  /** The permanent address of the link, from which all packets are sent. */
+  readonly source: string
   mac: string
   readonly #ip: number
   readonly #port: AnswerPort
 
-  constructor(link: Link, port: AnswerPort, { ip, mac }: Readonly<{ ip: number; mac: string }>) {
+  constructor({ link, source }: Sender, port: AnswerPort, { ip, mac }: Readonly<{ ip: number; mac: string }>) {
     this.link = link
+    this.source = source
     this.mac = mac
     this.#ip = ip
     this.#port = port
@@ -37,7 +44,7 @@ export class Way {
   }
 
   ask(): void {
-    this.#port.send(questionFor(this.#ip, this.link))
+    this.#port.send(encodeRequest(this.#ip, this))
   }
 
   close(): void {
@@ -45,19 +52,32 @@ export class Way {
   }
 }
 
-/** Throws a Fault if nobody answers, or without CAP_NET_RAW. */
-export async function findWay(ip: number, links: readonly Link[]): Promise<Way> {
+/**
+ * `nodeAddress` is known to be permanent; null if there is no such address. Throws a Fault if nobody answers, if no link has
+ * a permanent IPv4 address, or without CAP_NET_RAW.
+ */
+export async function findWay(ip: number, links: readonly Link[], nodeAddress: string | null): Promise<Way> {
   const local = [...localLinks(links, []).values()].filter(({ addresses, mac }) => addresses.length > 0 && mac)
-  for (const target of [ip, ...gatewaysIn(readFileSync(ROUTES, 'utf8'))]) {
-    const ports = local.map((link) => ({ link, port: openAnswerPort('arp', link) }))
-    for (const { link, port } of ports) port.send(questionFor(target, link))
+  const listSenders = (target: number): readonly Sender[] =>
+    local.flatMap((link) => {
+      const source = selectProbeSource(link, formatIpv4(target), { nodeAddress, isServiceAddress: () => false })
+      return source === null ? [] : { link, source }
+    })
+  const targets = [ip, ...gatewaysIn(readFileSync(ROUTES, 'utf8'))]
+  if (targets.every((target) => listSenders(target).length === 0)) {
+    const message = `${formatIpv4(ip)} is not checked: no interface has a permanent IPv4 address to send from; run the command on another node`
+    throw new Fault({ code: 'noAddress' }, message)
+  }
+  for (const target of targets) {
+    const ports = listSenders(target).map((sender) => ({ sender, port: openAnswerPort('arp', sender.link) }))
+    for (const { sender, port } of ports) port.send(encodeRequest(target, sender))
     for (let leftMs = PATIENCE_MS; leftMs > 0; leftMs -= PAUSE_MS) {
       await sleep(PAUSE_MS)
-      for (const { link, port } of ports) {
+      for (const { sender, port } of ports) {
         const mac = heard(port, target)
         if (mac === null) continue
         for (const other of ports) if (other.port !== port) other.port.close()
-        return new Way(link, port, { ip: target, mac })
+        return new Way(sender, port, { ip: target, mac })
       }
     }
     for (const { port } of ports) port.close()
@@ -74,10 +94,12 @@ export function gatewaysIn(table: string): readonly number[] {
   })
 }
 
-function questionFor(ip: number, { mac }: Link): Uint8Array {
-  const own = mac ?? NO_MAC
-  const from = { source: own, senderMac: own, senderIp: 0 }
-  return encode({ operation: 'request', ...from, destination: BROADCAST_MAC, targetMac: NO_MAC, targetIp: ip })
+function encodeRequest(ip: number, { link, source }: Sender): Uint8Array {
+  return encodeArpProbe(link, source, { ip: formatIpv4(ip), to: null })
+}
+
+function formatIpv4(ip: number): string {
+  return formatIp({ family: 'ipv4', bits: BigInt(ip) })
 }
 
 /** The last MAC address that was said to have the address. */

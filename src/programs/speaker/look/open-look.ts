@@ -50,7 +50,8 @@ export function openLook({ speaker, membership, questions, stations, links, cloc
     links.list().some(({ addresses }) => addresses.some(({ address }) => address === ip)) &&
     answersForOtherLinks(link.name)
   const ring = { port: membership?.config.bind.port ?? 0, standingOf }
-  const look = new SecondLook({ node, stations, ring, dutiesOf: duties, linkFor, answersItself, clock, log })
+  const { isEnabled } = questions
+  const look = new SecondLook({ node, stations, isEnabled, ring, dutiesOf: duties, linkFor, answersItself, clock, log })
   speaker.observe({ planned: (planned) => look.planned(planned) })
   return look
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import { systemClock as clock } from '../../../lib/clock.ts'
 import { openAnswerPort } from '../../../os/answer-port.ts'
+import { findGatewayByMac } from '../../../os/kernel-readings.ts'
 import type { OpenMembership } from '../ring/open-membership.ts'
 import { decodeMetadata } from '../ring/ring-metadata.ts'
 import { isLive } from '../ring/ring-search.ts'
@@ -8,7 +9,7 @@ import type { SpeakerView } from '../speaker-view.ts'
 import { Questions, type QuestionsOptions } from './questions.ts'
 import { Stations } from './stations.ts'
 
-type AskingPlace = Pick<QuestionsOptions, 'links' | 'excludeInterfaces' | 'log'> &
+type AskingPlace = Pick<QuestionsOptions, 'links' | 'excludeInterfaces' | 'probeSources' | 'log'> &
   Partial<Pick<QuestionsOptions, 'clock' | 'openPort'>> &
   Readonly<{ view: SpeakerView; membership: OpenMembership | null }>
 
@@ -30,5 +31,5 @@ export function openStations({ view, membership, ...place }: AskingPlace) {
     return macs
   }
   const nodes = () => view.configuration.model?.nodes ?? new Map()
-  return { questions, stations: new Stations({ ...around, questions, nodes, told }) }
+  return { questions, stations: new Stations({ ...around, questions, nodes, told, findGateway: findGatewayByMac }) }
 }

@@ -8,6 +8,7 @@ import { isPlugged, localLinks, type NamePattern } from '../../../l2/scan.ts'
 import { type Clock, sleep } from '../../../lib/clock.ts'
 import type { Log } from '../../../lib/log.ts'
 import type { Link, Links } from '../../../lib/net.ts'
+import type { ProbeSources } from '../layer2/probe-sources.ts'
 import { Pace } from '../status/pace.ts'
 
 export type QuestionsOptions = Readonly<{
@@ -16,6 +17,7 @@ export type QuestionsOptions = Readonly<{
   ring(): ReadonlySet<string>
   links: Links
   excludeInterfaces: readonly NamePattern[]
+  probeSources: Pick<ProbeSources, 'select' | 'isEnabled'>
   openPort: AskerOptions['openPort']
   clock: Clock
   log: Log
@@ -23,11 +25,15 @@ export type QuestionsOptions = Readonly<{
 
 /** For a whole cluster. */
 export const QUESTIONS_PER_SECOND = 5
-/** Time for the answers. It ends before the next turn. */
-const PATIENCE_MS = 150
+/**
+ * Time for the replies. Linux delays those of proxy ARP by a random time of up to 800 ms (`proxy_delay`). Further probes are
+ * sent meanwhile.
+ */
+const REPLY_TIMEOUT_MS = 900
 /**
  * To wake the process costs more than a question. So the answers to a routine question are read when the next turn begins,
  * if there are few speakers. With fewer than three, turns are left out: this keeps the cost below 0.1 % of a core.
+ * Such a probe can miss a slow reply, which a later round then finds.
  */
 const ROUTINE_MS = 550
 const FEW_SPEAKERS = 5
@@ -36,13 +42,17 @@ const SPARE_MS = 20
 /** Of one question: a hostile host can answer with any number of MAC addresses. */
 const MOST_ANSWERS = 8
 
+/** A probe that was sent, and the MAC addresses that have answered so far. */
+type PendingProbe = Readonly<{ ip: string; linkIndex: number; macs: Set<string> }>
+
 export class Questions {
   readonly #options: QuestionsOptions
   readonly #pace: Pace
   /** By the index of the link. */
   readonly #askers = new Map<number, Asker>()
   #links: readonly Link[] | null = null
-  /** Ends when the last question has its answers. */
+  readonly #pending = new Set<PendingProbe>()
+  /** Ends when the next probe may take its turn. */
   #queue: Promise<unknown> = Promise.resolve()
   /** When the turn began that has no question yet. */
   #spareMs = Number.NEGATIVE_INFINITY
@@ -64,14 +74,27 @@ export class Questions {
     return this.#links
   }
 
+  /** --l2-probes */
+  get isEnabled(): boolean {
+    return this.#options.probeSources.isEnabled
+  }
+
+  /** Whether a probe for the address would be sent: probes are on, and the link has a permanent address for it. */
+  canProbe(ip: string, link: Link): boolean {
+    return this.#options.probeSources.select(link, ip) !== null
+  }
+
   /**
    * Asks once who has an address (canonical text) on a link, when its turn has come. Resolves with the MAC addresses that
    * answer; this node's own answer is never among them. After `close` it does not resolve, so callers simply end.
-   * `isRoutine`: nobody waits for the answers.
+   * `isRoutine`: nobody waits for the answers. Unless `canProbe`, nothing is sent and the result is empty.
    */
   ask(ip: string, link: Link, isRoutine = false): Promise<ReadonlySet<string>> {
-    const answers = this.#queue.then(() => this.#ask(ip, link, isRoutine))
-    this.#queue = answers
+    if (!this.#isClosed && !this.canProbe(ip, link)) return Promise.resolve(new Set())
+    const sent = this.#queue.then(() => this.#send(ip, link))
+    const endsWithTurn = isRoutine && this.#options.ring().size <= FEW_SPEAKERS
+    const answers = sent.then((probe) => (probe ? this.#collect(probe, endsWithTurn) : new Set<string>()))
+    this.#queue = endsWithTurn ? answers : sent
     return answers
   }
 
@@ -80,35 +103,48 @@ export class Questions {
     this.#forgetLinks()
   }
 
-  async #ask(ip: string, link: Link, isRoutine: boolean): Promise<ReadonlySet<string>> {
-    const { clock, ring } = this.#options
-    const isSpare = clock.monotonicMs() - this.#spareMs <= SPARE_MS
+  /** Resolves with null if no probe could be sent. */
+  async #send(ip: string, link: Link): Promise<PendingProbe | null> {
+    const isSpare = this.#options.clock.monotonicMs() - this.#spareMs <= SPARE_MS
     this.#spareMs = Number.NEGATIVE_INFINITY
     if (!isSpare) await this.#pace.turn()
     if (this.#isClosed) return await new Promise(() => {})
-    const asker = this.#askerOn(link)
-    if (!asker) return new Set()
-    if (!isSpare) Array.from(asker.answers()) // older than the question
-    asker.ask({ ip, to: null })
-    if (isRoutine && ring().size <= FEW_SPEAKERS) {
+    if (!isSpare) this.#readReplies(link.index) // What has arrived so far is no reply to this probe.
+    if (!this.#askerOn(link)?.ask({ ip, to: null })) return null
+    const probe = { ip, linkIndex: link.index, macs: new Set<string>() }
+    this.#pending.add(probe)
+    return probe
+  }
+
+  async #collect(probe: PendingProbe, endsWithTurn: boolean): Promise<ReadonlySet<string>> {
+    const { clock } = this.#options
+    if (endsWithTurn) {
       await this.#pace.turn(ROUTINE_MS)
       this.#spareMs = clock.monotonicMs()
-    } else await sleep(clock, PATIENCE_MS)
-    const macs = new Set<string>()
-    for (const answer of asker.answers()) {
-      // Another interface of this node may be in the same network.
-      const counts = answer.ip === ip && !this.#options.links.list().some(({ mac }) => mac === answer.mac)
-      if (counts && macs.size < MOST_ANSWERS) macs.add(answer.mac)
+    } else await sleep(clock, REPLY_TIMEOUT_MS)
+    this.#readReplies(probe.linkIndex)
+    this.#pending.delete(probe)
+    return probe.macs
+  }
+
+  /** Gives each reply that has arrived on the link to the probes that wait for it. */
+  #readReplies(linkIndex: number): void {
+    for (const { ip, mac } of this.#askers.get(linkIndex)?.answers() ?? []) {
+      for (const probe of this.#pending) {
+        if (probe.ip !== ip || probe.linkIndex !== linkIndex || probe.macs.size >= MOST_ANSWERS) continue
+        // Another interface of this node may be in the same network.
+        if (!this.#options.links.list().some((link) => link.mac === mac)) probe.macs.add(mac)
+      }
     }
-    return macs
   }
 
   /** Null if the link has gone meanwhile. */
   #askerOn({ index }: Link): Asker | null {
     const link = this.links.find((one) => one.index === index)
     if (!link) return null
-    const { openPort, log } = this.#options
-    const asker = this.#askers.get(index) ?? new Asker({ links: [link], openPort, log })
+    const { probeSources, openPort, log } = this.#options
+    const asker =
+      this.#askers.get(index) ?? new Asker({ links: [link], selectSource: probeSources.select, openPort, log })
     this.#askers.set(index, asker)
     return asker
   }
@@ -118,7 +154,10 @@ export class Questions {
     this.#links = null
     // The links of Pods come and go all the time, and a socket that is closed loses its answers.
     if (!this.#isClosed && (this.#askers.size === 0 || before === JSON.stringify(this.links))) return
-    for (const asker of this.#askers.values()) asker.close()
+    for (const [index, asker] of this.#askers) {
+      this.#readReplies(index)
+      asker.close()
+    }
     this.#askers.clear()
   }
 }

@@ -20,6 +20,8 @@ import { type LookVerdict, proxySentence, type RingSight, verdictOn } from './ve
 export type SecondLookOptions = Readonly<{
   node: string
   stations: Stations
+  /** --l2-probes */
+  isEnabled: boolean
   ring: RingSight
   /** What this node has to ask for a Service (`namespace/name`) now. */
   dutiesOf(service: string): readonly Duty[]
@@ -44,6 +46,10 @@ const PROGRESS_MS = 300_000
 /** The API server forgets an event after an hour. */
 const SAY_AGAIN_MS = 1_800_000
 
+const DISABLED_MESSAGE = 'Layer 2 addresses are not checked: probes are turned off with --l2-probes=false'
+const NO_SOURCE_MESSAGE =
+  'some Layer 2 addresses are not checked: this node has no permanent address on their interface to send probes from; give the interface one if you want them checked'
+
 const EVENTS = {
   otherNodeAnswers: { type: 'Warning', reason: 'otherNodeAnswers' },
   addressDark: { type: 'Warning', reason: 'addressDark' },
@@ -58,7 +64,7 @@ export class SecondLook {
   readonly #planned = new Map<string, string>()
   readonly #timers = new Map<'sort' | 'ask' | 'report' | 'progress', Timer>()
   #listener: LookListener | null = null
-  #told: Pick<LookReport, 'flaws' | 'proxies'> = { flaws: new Map(), proxies: '' }
+  #told: Pick<LookReport, 'flaws' | 'proxies' | 'skipped'> = { flaws: new Map(), proxies: '' }
   #asking = 0
   /** A healthy address is examined. One at a time, so that a new address gets the next turn. */
   #repeats = false
@@ -66,6 +72,8 @@ export class SecondLook {
 
   constructor(options: SecondLookOptions) {
     this.#options = options
+    // Probes for free addresses reveal a proxy as well, even if this node has no announced address to check.
+    options.stations.onProxyFound(() => this.#tellSoon())
   }
 
   /** What is wrong is logged with or without a listener. */
@@ -97,12 +105,15 @@ export class SecondLook {
     const progress = { seen: 0, wrong: 0, unchecked: 0, inside: 0 }
     const flaws = new Map<string, AddressFlaw>()
     const checked = new Map<string, string>()
-    for (const { ip, owner, verdict } of this.#duties.values()) {
+    let skipped = {}
+    for (const { ip, owner, verdict: found } of this.#duties.values()) {
+      if (found === 'skipped') skipped = { skipped: this.#options.isEnabled ? NO_SOURCE_MESSAGE : DISABLED_MESSAGE }
+      const verdict = found === 'skipped' ? 'inside' : found
       progress[isFlaw(verdict) ? 'wrong' : verdict]++
       if (isFlaw(verdict)) flaws.set(ip, verdict)
       else if (verdict !== 'unchecked') checked.set(ip, checkText(verdict, owner))
     }
-    return { progress, flaws, checked, proxies: proxySentence(this.#options.stations.proxies()) }
+    return { progress, flaws, checked, proxies: proxySentence(this.#options.stations.proxies()), ...skipped }
   }
 
   /** Sets a timer, unless it is set. */
@@ -170,7 +181,7 @@ export class SecondLook {
     const { node, stations, ring, linkFor, answersItself } = this.#options
     const { ip, owner } = address
     const link = linkFor(address)
-    if (!link) return 'inside'
+    if (!link || !stations.canProbe(ip, link)) return 'skipped'
     const own = { node, link: link.name, owner, isOwnKernel: owner !== node && answersItself(ip, link) }
     const judge = (heard: Answerers) => verdictOn({ ...heard, ...own }, ring)
     const family = ip.includes(':') ? 'ipv6' : 'ipv4'
@@ -205,7 +216,14 @@ export class SecondLook {
       log.info(`${ip}: the answers on the link show nothing wrong any more`, { event: 'answersMended', ips: [ip] })
     }
     const hasChanged = (isFlaw(verdict) || isFlaw(before)) && !isDeepStrictEqual(verdict, before)
-    if (hasChanged || proxySentence(stations.proxies()) !== this.#told.proxies) this.#tellSoon()
+    const isNewlySkipped = verdict === 'skipped' && this.#told.skipped === undefined
+    const isResumed = before === 'skipped' && verdict !== 'skipped' && !this.#hasSkipped()
+    if (hasChanged || isNewlySkipped || isResumed || proxySentence(stations.proxies()) !== this.#told.proxies)
+      this.#tellSoon()
+  }
+
+  #hasSkipped(): boolean {
+    return Iterator.from(this.#duties.values()).some(({ verdict }) => verdict === 'skipped')
   }
 
   #say({ ip, services }: AskedAddress, { code, sentence }: AddressFlaw): void {
@@ -238,7 +256,9 @@ export class SecondLook {
       const object = { kind: 'Node', namespace: '', name: node }
       this.#listener?.event({ object, uid: node, type: 'Warning', reason: 'proxyArp', message })
     }
-    this.#told = { flaws: report.flaws, proxies: message }
+    const { flaws, skipped } = report
+    if (skipped !== undefined && this.#told.skipped === undefined) log.info(skipped, { event: 'probesSkipped' })
+    this.#told = { flaws, proxies: message, ...(skipped !== undefined && { skipped }) }
     this.#listener?.report(report)
   }
 }

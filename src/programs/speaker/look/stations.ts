@@ -10,10 +10,12 @@ import type { Questions } from './questions.ts'
 
 export type StationsOptions = Readonly<{
   node: string
-  questions: Pick<Questions, 'ask' | 'links'>
+  questions: Pick<Questions, 'ask' | 'canProbe' | 'links'>
   nodes(): ReadonlyMap<string, Pick<Node, 'name' | 'addresses'>>
   /** By node, the MAC addresses that the live speakers of our ring tell. MetalLB's speakers tell none. */
   told(): ReadonlyMap<string, readonly string[]>
+  /** The default gateway that has this MAC address; null if there is none. */
+  findGateway?(mac: string): string | null
   clock: Clock
 }>
 
@@ -33,33 +35,54 @@ type Doubts = Circumstances & Readonly<{ looksWrong(heard: Answerers): boolean }
 export type ArpProxy = Readonly<{ mac: string; link: string }>
 
 /** A MAC address that no speaker has told. `nodes`: those for whose addresses it answers; `ips`: other addresses. */
-type Station = { nodes: Set<string>; ips: Map<string, number>; link: string; soughtMs: number }
+type Station = {
+  nodes: Set<string>
+  ips: Map<string, number>
+  link: string
+  soughtMs: number
+  /** It has answered for a Node that it cannot be. */
+  isImpersonating: boolean
+}
 
 /** A stranger that answers for this many addresses is a router with proxy ARP, or an attacker. */
 export const MANY_ADDRESSES = 4
-/** What looks wrong is asked this often in all, with this pause: a fail-over is over by then. */
+/** What looks wrong is probed this often in all. With this pause, probes are over a second apart: a fail-over ends sooner. */
 const TIMES = 3
-const PAUSE_MS = 1000
+const PAUSE_MS = 200
 /** After this time, the Nodes are asked again whose a MAC address is. */
 const KNOWN_MS = 300_000
 /** An answer counts towards MANY_ADDRESSES for this time. */
 const COUNTS_MS = 900_000
 const MOST_STATIONS = 1024
+/** Enough to use every turn while replies are awaited, and few enough that other probes get their turns. */
+const MAX_CONCURRENT_NODE_PROBES = 4
 
 export class Stations {
   readonly #options: StationsOptions
   readonly #stations = new Map<string, Station>()
   /** By the index of the link: the search among the Nodes that is under way. */
   readonly #searches = new Map<number, Promise<void>>()
+  #onProxyFound: () => void = () => {}
+  #proxyCount = 0
 
   constructor(options: StationsOptions) {
     this.#options = options
+  }
+
+  /** Sets the listener that is called when `proxies` has grown. */
+  onProxyFound(listener: () => void): void {
+    this.#onProxyFound = listener
   }
 
   /** The link of this node whose network contains the address (canonical text); null if there is none. */
   linkTo(ip: string): Link | null {
     const parsed = parseIp(ip)
     return (parsed && onLink(parsed, this.#options.questions.links)?.link) ?? null
+  }
+
+  /** Whether a probe for the address would be sent on the link. If not, the lack of replies means nothing. */
+  canProbe(ip: string, link: Link): boolean {
+    return this.#options.questions.canProbe(ip, link)
   }
 
   /**
@@ -83,6 +106,7 @@ export class Stations {
     for (const station of unknown) station.soughtMs = nowMs
     const nodes = new Set(macs.flatMap((mac) => this.#nodeOf(mac) ?? []))
     if (isUntold && nodes.size > 0) count()
+    if (untold.length > 0) this.#countProxies()
     return { nodes: [...nodes].toSorted(), strangers: macs.filter((mac) => !this.isNoStranger(mac)) }
   }
 
@@ -126,15 +150,22 @@ export class Stations {
     return found.map(([mac, { link }]) => ({ mac, link })).toSorted((a, b) => (a.mac < b.mac ? -1 : 1))
   }
 
+  #countProxies(): void {
+    const before = this.#proxyCount
+    this.#proxyCount = this.proxies().length
+    if (this.#proxyCount > before) this.#onProxyFound()
+  }
+
   #isProxy({ nodes, ips }: Station): boolean {
     const nowMs = this.#options.clock.monotonicMs()
     return [...ips.values()].filter((atMs) => nowMs - atMs < COUNTS_MS).length + nodes.size >= MANY_ADDRESSES
   }
 
-  /** A machine that answers for two Nodes, or for this one, is none of them. */
+  /** A machine that answers for two Nodes, or for a Node that it cannot be, is none of them. */
   #nodeOf(mac: string): string | null {
-    const [first = null, second] = this.#stations.get(mac)?.nodes ?? []
-    return this.#toldBy(mac) ?? (second === undefined && first !== this.#options.node ? first : null)
+    const station = this.#stations.get(mac)
+    const [first = null, second] = station?.nodes ?? []
+    return this.#toldBy(mac) ?? (second === undefined && !station?.isImpersonating ? first : null)
   }
 
   #toldBy(mac: string): string | null {
@@ -143,7 +174,13 @@ export class Stations {
   }
 
   #stationOf(mac: string, { name }: Link): Station {
-    const fresh = { nodes: new Set<string>(), ips: new Map(), link: name, soughtMs: Number.NEGATIVE_INFINITY }
+    const fresh = {
+      isImpersonating: false,
+      nodes: new Set<string>(),
+      ips: new Map(),
+      link: name,
+      soughtMs: Number.NEGATIVE_INFINITY,
+    }
     const value = this.#stations.get(mac) ?? fresh
     remember(this.#stations, { key: mac, value, most: MOST_STATIONS })
     return value
@@ -157,8 +194,9 @@ export class Stations {
   }
 
   /**
-   * Asks for this Node, and for those whose speakers tell no MAC addresses. A router may answer for a Node of another
-   * network, so such Nodes are left out, unless this node is in no network either.
+   * Probes the Nodes whose speakers publish no MAC addresses. One other Node, whose MAC addresses are known, is probed as
+   * a control: a proxy answers for it as well. A router may answer for a Node of another network, so such Nodes are left
+   * out, unless this node is in no network either.
    */
   async #askNodes(link: Link): Promise<void> {
     const { node, nodes, told, questions } = this.#options
@@ -169,9 +207,15 @@ export class Stations {
       ) !== null
     const isNowhere = !nodes().get(node)?.addresses.some(isNear)
     const known = told()
-    for (const { name, addresses } of nodes().values()) {
+    const others = [...nodes().values()].flatMap(({ name, addresses }) => {
       const address = isNowhere ? addresses[0] : addresses.find(isNear)
-      if (address && (name === node || !known.get(name)?.length)) await this.#askFor(name, address, link)
+      return address && name !== node ? { name, address, isKnown: Boolean(known.get(name)?.length) } : []
+    })
+    const control = others.find(({ isKnown }) => isKnown)
+    const targets = others.filter((one) => one === control || !one.isKnown)
+    while (targets.length > 0) {
+      const batch = targets.splice(0, MAX_CONCURRENT_NODE_PROBES)
+      await Promise.all(batch.map(({ name, address }) => this.#askFor(name, address, link)))
     }
     // Otherwise the first answer of each Node that was found would start the search again.
     const nowMs = this.#options.clock.monotonicMs()
@@ -187,9 +231,25 @@ export class Stations {
       for (const name of nodes) if (!all.has(name)) nodes.delete(name)
     }
     for (const mac of macs) {
-      const { nodes } = this.#stationOf(mac, link)
-      if (nodes.size < MANY_ADDRESSES) nodes.add(node)
+      const station = this.#stationOf(mac, link)
+      if (station.nodes.size < MANY_ADDRESSES) station.nodes.add(node)
+      station.isImpersonating = !this.#mayBelongTo(node, mac)
     }
     return macs
+  }
+
+  /** Where the Node's speaker has published no MAC addresses, only a gateway with another address can be ruled out. */
+  #mayBelongTo(node: string, mac: string): boolean {
+    const { told, nodes, findGateway } = this.#options
+    const published = told().get(node) ?? []
+    if (published.length > 0) return published.includes(mac)
+    const gateway = findGateway?.(mac) ?? null
+    return (
+      gateway === null ||
+      (nodes()
+        .get(node)
+        ?.addresses.some((one) => formatIp(one) === gateway) ??
+        false)
+    )
   }
 }

@@ -18,8 +18,11 @@ export type LookAnswers = Answerers & Readonly<{ node: string; link: string; own
 /** The ring, as the asker sees it. */
 export type RingSight = Readonly<{ port: number; standingOf(node: string): SpeakerStanding }>
 
-/** `seen`: only the owner answers. `inside`: nothing is wrong, as far as can be seen from here. */
-export type LookVerdict = 'seen' | 'inside' | 'unchecked' | AddressFlaw
+/**
+ * `seen`: only the owner answers. `inside`: nothing is wrong, as far as can be seen from here. `skipped`: no probe could be
+ * sent.
+ */
+export type LookVerdict = 'seen' | 'inside' | 'unchecked' | 'skipped' | AddressFlaw
 
 const BY_KERNEL = 'set strictARP: true for kube-proxy in IPVS mode, or take the address off the interfaces there'
 

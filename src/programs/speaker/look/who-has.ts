@@ -10,7 +10,7 @@ import type { Stations } from './stations.ts'
 type Asking = Readonly<{
   view: Pick<SpeakerView, 'node' | 'decisions'>
   ring: Pick<RingView, 'speakers' | 'networks' | 'unaware' | 'mute'> | null
-  stations: Pick<Stations, 'linkTo' | 'whoHas'>
+  stations: Pick<Stations, 'linkTo' | 'canProbe' | 'whoHas'>
   clock: Clock
 }>
 
@@ -29,8 +29,10 @@ export async function whoHas(
   const canAsk = (one: string) => one !== node && isNear?.(one) && !ring?.unaware.has(one) && !ring?.mute.has(one)
   const instead = ring?.speakers.values().find(canAsk)
   // The owner passes the question on, unless it is the only one there.
+  const canProbe = link !== null && stations.canProbe(ip, link)
   if (instead !== undefined && (!link || isOwner)) return { instead }
   if (!link) return { node, link: '', isOwner, nodes: [], strangers: [] }
+  if (!canProbe) return { node, link: link.name, isOwner, isSkipped: true, nodes: [], strangers: [] }
   const heard = await within(clock, ANSWER_MS, stations.whoHas(ip, link))
   return heard ? { node, link: link.name, isOwner, ...heard } : null
 }

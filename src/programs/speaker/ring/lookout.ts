@@ -16,7 +16,10 @@ export type LookoutOptions = Readonly<{
   responder: Pick<Responder, 'set' | 'has'>
   /** Addresses of Nodes that should have a speaker, if this speaker is in a ring with none of them; otherwise empty. */
   unreached(): readonly string[]
+  /** Whether a reply for this address of a Node may come from the Node itself. A router with proxy ARP answers for dead Nodes. */
+  mayBeNode(ip: string, mac: string): boolean
   links(): AskerOptions['links']
+  selectSource: AskerOptions['selectSource']
   openPort: AskerOptions['openPort']
   clock: Clock
   log: Log
@@ -89,14 +92,14 @@ export class Lookout {
   }
 
   #begin(unreached: readonly string[]): void {
-    const { links, openPort, clock, log } = this.#options
+    const { links, selectSource, openPort, clock, log } = this.#options
     const isUrgent = this.#hasBegun
     const nowMs = clock.monotonicMs()
     this.#look = {
       nodes: new Set(unreached),
       macs: new Set(),
       inquiry: new Inquiry(isUrgent ? URGENT_PATIENCE_MS : PATIENCE_MS),
-      asker: new Asker({ links: links(), openPort, log }),
+      asker: new Asker({ links: links(), selectSource, openPort, log }),
       isUrgent,
       untilMs: nowMs + MOST_MS,
       isAnswered: false,
@@ -140,8 +143,10 @@ export class Lookout {
     const { nodes, macs, inquiry, asker } = look
     for (const { ip, mac } of asker.answers()) {
       if (nodes.has(ip)) {
-        macs.add(mac)
-        inquiry.end(ip)
+        if (macs.has(mac) || this.#options.mayBeNode(ip, mac)) {
+          macs.add(mac)
+          inquiry.end(ip)
+        }
       } else if (macs.has(mac) && inquiry.answered(ip, mac) && !look.isAnswered) {
         look.isAnswered = true
         const message = `the node with MAC address ${mac} answers for ${ip}, and its speaker cannot be reached: what it answers for is left to it, for ${MOST_MS / 1000} s at most; let TCP and UDP pass between the speakers`

@@ -18,8 +18,9 @@ import { unguessable } from '../../../lib/unguessable.ts'
 import { isDrained, type Node } from '../../../model/node.ts'
 import { openAnswerPort } from '../../../os/answer-port.ts'
 import { openBfdReflex } from '../../../os/bfd-reflex.ts'
-import { macOf } from '../../../os/kernel-readings.ts'
+import { findGatewayByMac, macOf } from '../../../os/kernel-readings.ts'
 import { openNetwork } from '../../../os/network.ts'
+import type { ProbeSources } from '../layer2/probe-sources.ts'
 import { UnusableInterfaceTracker } from '../layer2/unusable-interfaces.ts'
 import type { Discovery, DiscoveryPlace } from './discovery.ts'
 import { DrainSteps } from './drain-steps.ts'
@@ -30,6 +31,7 @@ import type { Membership } from './membership.ts'
 import { type Advertised, advertisedIn, ownLinks } from './own-links.ts'
 import { Ring } from './ring.ts'
 import { type RingConfig, ringSettings } from './ring-config.ts'
+import { decodeMetadata } from './ring-metadata.ts'
 import type { WatchHooks } from './ring-watch.ts'
 
 export type MembershipOptions = Readonly<{
@@ -41,6 +43,7 @@ export type MembershipOptions = Readonly<{
   /** This node cannot answer on Layer 2. */
   mute: boolean
   excludeInterfaces: readonly NamePattern[]
+  probeSources: Pick<ProbeSources, 'select'>
   /** --health-check-annotation */
   probesAnyPort: boolean
   /** --drain-on-cordon */
@@ -103,7 +106,9 @@ export async function openMembership(options: MembershipOptions): Promise<OpenMe
   const lookout = new Lookout({
     responder,
     unreached: () => ring.unreached(),
+    mayBeNode: (ip, mac) => mayBeNode(ring, ip, mac),
     links: () => localOnes().values(),
+    selectSource: options.probeSources.select,
     openPort: surroundings.openAnswerPort,
     clock,
     log,
@@ -247,6 +252,13 @@ export function pauseLimitMs(config: RingConfig | null): number {
 
 /** Longer than a busy machine's scheduling gaps. */
 const WITHOUT_WATCH_MS = 1000
+
+/** A member that was lost has published its MAC addresses. For any other Node, only a gateway can be ruled out. */
+function mayBeNode(ring: Ring, ip: string, mac: string): boolean {
+  const member = ring.members().find(({ address }) => address === ip)
+  const published = (member && decodeMetadata(member.meta)?.macs) ?? []
+  return published.length > 0 ? published.includes(mac) : (findGatewayByMac(mac) ?? ip) === ip
+}
 
 /** The address of the Node, which probes must reach; that of the ring's family if the Node has both. */
 function ownAddress(node: Node | undefined, ring: string): string {

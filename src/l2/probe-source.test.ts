@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { linkOf } from '../../test/sim/speaker-node-cluster.ts'
+import type { Link } from '../lib/net.ts'
+import { selectProbeSource } from './probe-source.ts'
+
+const NODE = '192.0.2.11'
+const SERVICE = '192.0.2.120'
+
+type Case = Readonly<{
+  name: string
+  /** Addresses with their prefix length, in the kernel's order. A trailing `?` sets `mayFloat`. */
+  addresses?: readonly string[]
+  link?: Partial<Link>
+  target?: string
+  expected: string | null
+}>
+
+const CASES: readonly Case[] = [
+  { name: 'uses the address of the Node', addresses: [`${NODE}/24`], expected: NODE },
+  { name: 'uses the address of the Node even if it is a /32', addresses: [`${NODE}/32`], expected: NODE },
+  { name: 'uses the address of the Node while a VRRP daemon runs', addresses: [`${NODE}/24?`], expected: NODE },
+  { name: 'uses the only address of a second interface', addresses: ['192.0.2.12/24'], expected: '192.0.2.12' },
+  { name: 'skips a /32 that is listed first', addresses: ['192.0.2.9/32', '192.0.2.12/24'], expected: '192.0.2.12' },
+  { name: 'skips a secondary address', addresses: ['192.0.2.12/24', '192.0.2.9/24'], expected: '192.0.2.12' },
+  { name: 'skips a VIP that was promoted to primary', addresses: ['192.0.2.9/24', `${NODE}/24`], expected: NODE },
+  { name: 'skips a VIP with a longer prefix', addresses: [`${NODE}/24`, '192.0.2.99/28'], expected: NODE },
+  {
+    name: 'skips a VIP with a shorter prefix, even if only its subnet has the target',
+    addresses: [`${NODE}/28`, '192.0.2.99/24'],
+    expected: NODE,
+  },
+  {
+    name: 'prefers the subnet of the target',
+    addresses: [`${NODE}/24`, '198.51.100.1/24'],
+    target: '198.51.100.7',
+    expected: '198.51.100.1',
+  },
+  {
+    name: 'skips an address in the subnet of the target if it may float',
+    addresses: [`${NODE}/24?`, '198.51.100.1/24?'],
+    target: '198.51.100.7',
+    expected: NODE,
+  },
+  { name: 'finds nothing on a link without addresses', expected: null },
+  { name: 'finds nothing in a /32 of unknown origin', addresses: ['192.0.2.9/32'], expected: null },
+  { name: 'finds nothing in an address that may float', addresses: ['192.0.2.9/24?'], expected: null },
+  { name: 'finds nothing in the address of a Service', addresses: [`${SERVICE}/24`], expected: null },
+  { name: 'finds nothing for IPv4 in an IPv6 address', addresses: ['2001:db8::1/64'], expected: null },
+  {
+    name: 'does not fall back to a secondary address if the target is the primary one',
+    addresses: [`${NODE}/24`, '192.0.2.9/24'],
+    target: NODE,
+    expected: null,
+  },
+  { name: 'uses the link-local address', link: { linkLocal: 'fe80::1' }, target: '2001:db8::9', expected: 'fe80::1' },
+  {
+    name: 'finds nothing while the link-local address is tentative',
+    addresses: ['2001:db8::1/64'],
+    target: '2001:db8::9',
+    expected: null,
+  },
+  {
+    name: 'finds nothing in a link-local address that may float',
+    link: { linkLocal: 'fe80::1', linkLocalMayFloat: true },
+    target: '2001:db8::9',
+    expected: null,
+  },
+  { name: 'finds nothing in a link-local target', link: { linkLocal: 'fe80::1' }, target: 'fe80::1', expected: null },
+]
+
+for (const { name, addresses: texts = [], link, target = '192.0.2.100', expected } of CASES) {
+  test(`selectProbeSource ${name}`, () => {
+    const addresses = texts.map((text) => {
+      const [address = '', bits] = text.split(/[/?]/)
+      return { address, prefixBits: Number(bits), mayFloat: text.endsWith('?') }
+    })
+    const roles = { nodeAddress: NODE, isServiceAddress: (address: string) => address === SERVICE }
+    assert.equal(selectProbeSource(linkOf(0, { name: 'eth0', addresses, ...link }, 0), target, roles), expected)
+  })
+}

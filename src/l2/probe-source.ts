@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Selects the sender address of ARP and NDP probes. The choice matters, because receivers act on it:
+ *
+ * - A request from 0.0.0.0 or `::` means that the sender is about to take the target address (RFC 5227 §2.1.1, RFC 4862
+ *   §5.4.3). dhcpcd gives up its address after two of them, and Linux never answers them by proxy.
+ * - Any other request updates the receivers' entry for the sender address (RFC 826, RFC 4861 §7.2.3). If that address has
+ *   just moved to another machine, the request draws its traffic to this node.
+ */
+import { parseIp, WIDTH } from '../lib/ip.ts'
+import { protocolOf } from '../lib/neighbors.ts'
+import type { Link, LinkAddress } from '../lib/net.ts'
+import { type Cidr, contains, overlap, parseCidr, rangeOf } from '../lib/prefix.ts'
+
+/** What the cluster knows about the addresses of this node. Addresses are in canonical text. */
+export type AddressRoles = Readonly<{
+  /** The first IPv4 address of type InternalIP in the Node's `status.addresses`; null if there is none. */
+  nodeAddress: string | null
+  isServiceAddress(address: string): boolean
+}>
+
+/** Returns the sender address for a probe for `target` on the link, or null if no probe may be sent. */
+export type ProbeSourceSelector = (link: Link, target: string) => string | null
+
+type Candidate = LinkAddress & Readonly<{ subnet: Cidr }>
+
+/**
+ * Returns a permanent address of the link, or null if it has none besides the target. For IPv6 that is the link-local
+ * address. For IPv4 an address in the subnet of the target comes first, since many hosts ignore senders from other subnets.
+ * Tentative addresses are not part of a `Link`.
+ */
+export function selectProbeSource(link: Link, target: string, roles: AddressRoles): string | null {
+  if (protocolOf(target) === 'ndp') return link.linkLocalMayFloat || link.linkLocal === target ? null : link.linkLocal
+  const targetIp = parseIp(target)
+  const usable = listPermanentAddresses(link, roles.nodeAddress).filter(
+    ({ address }) => address !== target && !roles.isServiceAddress(address),
+  )
+  return (usable.find(({ subnet }) => targetIp && contains(subnet, targetIp)) ?? usable[0])?.address ?? null
+}
+
+/**
+ * The kernel does not record who added an address, so floating addresses are recognised by their form. The Node's address
+ * is permanent and comes first. Any other address counts only if it is the first one in its subnet: keepalived, kube-vip and
+ * Pacemaker add a /32, or a further address in a subnet that the link already has.
+ */
+function listPermanentAddresses({ addresses }: Link, nodeAddress: string | null): readonly Candidate[] {
+  const candidates = addresses.flatMap((one) => {
+    const subnet = protocolOf(one.address) === 'arp' ? parseCidr(`${one.address}/${one.prefixBits}`) : undefined
+    return subnet ? { ...one, subnet } : []
+  })
+  const permanent = candidates.filter(({ address }) => address === nodeAddress)
+  for (const candidate of candidates) {
+    if (candidate.mayFloat || candidate.prefixBits === WIDTH.ipv4) continue
+    if (!permanent.some(({ subnet }) => overlap(rangeOf(subnet), rangeOf(candidate.subnet)))) permanent.push(candidate)
+  }
+  return permanent
+}
