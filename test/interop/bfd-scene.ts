@@ -18,6 +18,7 @@ export type OurPeer = Readonly<{
   address: string | null
   state: string
   withheld: Readonly<{ reason: string }> | null
+  conflict: string | null
   flaps: number
   bfd: OurBfd | null
 }>
@@ -27,6 +28,7 @@ export type OurBfd = Readonly<{
   intervalMs: number
   detectMs: number
   link: string | null
+  portMismatch: string | null
   address: string
   upEvents: number
   downEvents: number

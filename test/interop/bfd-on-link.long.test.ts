@@ -1,0 +1,8 @@
+// SPDX-License-Identifier: Apache-2.0
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { runScript } from '../lab/failover-sandbox.ts'
+
+test('the routing table selects single-hop or multihop BFD (bfd-on-link-cases.ts)', async () => {
+  await runScript([join(import.meta.dirname, 'bfd-on-link-cases.ts')])
+})

@@ -1,0 +1,204 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * A second BGP daemon on the node, as a network plugin runs it. The router is BIRD with graceful restart, which gives
+ * the session to whoever connects last. Each case has its own node and router. Run by bgp-conflict.test.ts with the
+ * first case, and by bgp-conflict.long.test.ts with the argument `all`.
+ */
+import assert from 'node:assert/strict'
+import { suite, test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { Bird } from '../../lab/routers/bird.ts'
+import type { Router } from '../../lab/routers/router.ts'
+import { OURS, THEIRS } from './bfd-objects.ts'
+import { type OurPeer, ourPeer, ourPeerIs, saidOf } from './bfd-scene.ts'
+import { advertisement, node, peer, pool, service } from './bgp-objects.ts'
+import { BgpScene, eventually } from './bgp-scene.ts'
+
+const POD_NETWORK = '10.244.1.0/24'
+const SERVICE_ROUTE = '198.51.100.1/32'
+/** Long enough for the first two connection attempts of a speaker. */
+const ATTEMPTS_MS = 1500
+
+type Variant = Readonly<{
+  title: string
+  family?: 'ipv6' | 'link-local'
+  /** Who opens the other daemon's connection. Default: the daemon. */
+  isDialledByRouter?: true
+  routerPort?: number
+  daemonPort?: number
+  daemon?: 'gobgp'
+}>
+
+const ALL_VARIANTS: readonly Variant[] = [
+  { title: 'BIRD has dialled the router' },
+  { title: 'the router has dialled BIRD over IPv6', family: 'ipv6', isDialledByRouter: true },
+  { title: 'BIRD has dialled a link-local address', family: 'link-local' },
+  { title: 'BIRD has dialled a router on port 1179', routerPort: 1179 },
+  { title: 'the router has dialled BIRD on port 2345', isDialledByRouter: true, daemonPort: 2345 },
+  { title: 'the router has dialled GoBGP', isDialledByRouter: true, daemon: 'gobgp' },
+]
+const isAll = process.argv.includes('all')
+const VARIANTS = isAll ? ALL_VARIANTS.slice(1) : ALL_VARIANTS.slice(0, 1)
+const PAIRS = [...VARIANTS.map((_, index) => `v${index}`), ...(isAll ? ['source', 'later', 'accept', 'restart'] : [])]
+const scene = await BgpScene.build(PAIRS.flatMap((name) => [name, `${name}-r`]))
+
+function createBird(host: string): Bird {
+  const bird = scene.router('bird', host)
+  assert(bird instanceof Bird)
+  return bird
+}
+
+/** The configuration of a BIRD with one session for each of `sessions`. */
+function formatConfig(host: string, sessions: readonly string[], more = ''): string {
+  const channel = 'graceful restart on; connect delay time 1; connect retry time 1; error wait time 1, 1;'
+  const ipv4 = 'ipv4 { import all; export where source = RTS_STATIC; extended next hop on; };'
+  const protocols = sessions.map((session) => `protocol bgp { ${session} ${channel} ${ipv4} }`)
+  return [`router id ${scene.ipv4(host)};`, 'protocol device {}', more, ...protocols].join('\n')
+}
+
+async function startDaemon(host: string, session: string): Promise<Router> {
+  const daemon = createBird(host)
+  await daemon.startWith(formatConfig(host, [session], `protocol static { ipv4; route ${POD_NETWORK} blackhole; }`))
+  return daemon
+}
+
+async function startSpeaker(host: string, spec: object, flags: readonly string[] = []) {
+  const manifests = scene.manifests(host)
+  const tor = peer('tor', { myASN: OURS, peerASN: THEIRS, dualStackAddressFamily: true, ...spec })
+  const objects = [node(host, scene.ipv4(host)), pool(), advertisement('all'), tor, ...service('web', ['198.51.100.1'])]
+  scene.write('all', objects, manifests)
+  const speaker = await scene.speaker(host, { manifests, flags })
+  return {
+    speaker,
+    waitFor: (isMet: (peer: OurPeer) => boolean) =>
+      ourPeerIs({ host, name: 'tor', says: () => scene.logOf(speaker) }, isMet),
+  }
+}
+
+async function waitForRoute(router: Router, prefix: string): Promise<void> {
+  const hasRoute = async () => (await router.command('show route')).includes(prefix) || undefined
+  await eventually(hasRoute, () => `the router has no route to ${prefix}: ${router.describe()}`)
+}
+
+/** The addresses and ports of the established TCP connections of a host. */
+async function listConnections(host: string): Promise<string[]> {
+  const table = await scene.host(host).run(['ss', '-Htn', 'state', 'established'])
+  return table.split('\n').flatMap((line) => line.trim().split(/\s+/).slice(2))
+}
+
+async function findAddress(host: string, family: Variant['family']): Promise<string> {
+  if (family !== 'link-local') return family === 'ipv6' ? scene.ipv6(host) : scene.ipv4(host)
+  const command = ['ip', '-6', '-o', 'address', 'show', 'dev', 'eth0', 'scope', 'link', '-tentative']
+  const read = async () => /fe80::[\da-f:]+/.exec(await scene.host(host).run(command))?.[0]
+  return await eventually(read, () => `${host} has no link-local address`)
+}
+
+const isHeldDown = ({ withheld }: OurPeer) => withheld?.reason === 'bgpSessionConflict'
+const isEstablished = ({ state }: OurPeer) => state === 'Established'
+const routerSession = (neighbor: string) => `local as ${THEIRS}; neighbor ${neighbor} as ${OURS}; passive on;`
+const daemonSession = (name: string) => `local as ${OURS}; neighbor ${scene.ipv4(`${name}-r`)} as ${THEIRS};`
+
+async function runVariant(name: string, variant: Variant): Promise<void> {
+  const { family, isDialledByRouter, routerPort = 179, daemonPort = 179 } = variant
+  const [ours, theirs] = [await findAddress(name, family), await findAddress(`${name}-r`, family)]
+  const scope = family === 'link-local' ? 'interface "eth0";' : ''
+  const [routerRole, daemonRole] = isDialledByRouter ? ['', 'passive on;'] : ['passive on;', '']
+  const router = createBird(`${name}-r`)
+  const session = `local port ${routerPort} as ${THEIRS}; neighbor ${ours} port ${daemonPort} as ${OURS};`
+  const radv = scope && 'protocol radv { ipv6; interface "eth0" { max ra interval 4; }; }'
+  await router.startWith(formatConfig(`${name}-r`, [`${session} ${scope} ${routerRole}`], radv))
+  let daemon: Router
+  if (variant.daemon === 'gobgp') {
+    daemon = scene.router('gobgp', name)
+    const neighbor = { address: theirs, localAddress: ours, remoteAs: THEIRS, isPassive: true }
+    await daemon.start({ asn: OURS, routerId: ours, neighbors: [{ ...neighbor, families: ['ipv4'] }] })
+    await daemon.command(`global rib add ${POD_NETWORK}`)
+  } else {
+    const own = `local port ${daemonPort} as ${OURS}; neighbor ${theirs} port ${routerPort} as ${THEIRS};`
+    daemon = await startDaemon(name, `${own} ${scope} ${daemonRole}`)
+  }
+  await waitForRoute(router, POD_NETWORK)
+  const before = await listConnections(`${name}-r`)
+
+  const place = family === 'link-local' ? { interface: 'eth0' } : { peerAddress: theirs }
+  const { speaker, waitFor } = await startSpeaker(name, { ...place, peerPort: routerPort })
+  await waitFor((one) => isHeldDown(one) || isEstablished(one))
+  await sleep(ATTEMPTS_MS)
+  assert.deepEqual(await listConnections(`${name}-r`), before, 'the other daemon keeps its connection')
+  assert((await router.command('show route')).includes(POD_NETWORK))
+  assert(isHeldDown(await ourPeer(name, 'tor')))
+  const warnings = saidOf(scene, speaker, 'tor').filter(({ event }) => event === 'bgpSessionConflict')
+  assert.equal(warnings.length, 1)
+  assert.match(warnings[0]?.msg ?? '', /another process on this node has a BGP connection .* spec\.sourceAddress/)
+
+  // This is how MetalLB's FRR ends during a migration.
+  await daemon.stop('SIGKILL')
+  await waitForRoute(router, SERVICE_ROUTE)
+}
+
+await suite('a second BGP daemon on the node', { concurrency: 3 }, () => {
+  for (const [index, variant] of VARIANTS.entries()) {
+    test(`the speaker stays down until the other session ends: ${variant.title}`, () =>
+      runVariant(`v${index}`, variant))
+  }
+  if (!isAll) return
+
+  test('the advised sourceAddress gives both daemons a session, although the other one listens on port 179', async () => {
+    const sourceAddress = '192.168.1.201'
+    await scene.host('source').run(['ip', 'address', 'add', `${sourceAddress}/24`, 'dev', 'eth0'])
+    const router = createBird('source-r')
+    await router.startWith(formatConfig('source-r', [scene.ipv4('source'), sourceAddress].map(routerSession)))
+    await startDaemon('source', daemonSession('source'))
+    await waitForRoute(router, POD_NETWORK)
+    const { waitFor } = await startSpeaker('source', { peerAddress: scene.ipv4('source-r'), sourceAddress })
+    await waitForRoute(router, SERVICE_ROUTE)
+    assert.equal((await waitFor(isEstablished)).conflict, null)
+    assert((await router.command('show route')).includes(POD_NETWORK))
+  })
+
+  test('the speaker warns of a session that appears beside its own, and keeps its own', async () => {
+    const router = createBird('later-r')
+    const ours = `local port 1179 as ${THEIRS}; neighbor ${scene.ipv4('later')} port 1179 as ${OURS}; passive on;`
+    const theirs = `local as ${THEIRS}; neighbor ${scene.ipv4('later')} as ${OURS};`
+    await router.startWith(formatConfig('later-r', [ours, theirs]))
+    const { speaker, waitFor } = await startSpeaker('later', { peerAddress: scene.ipv4('later-r'), peerPort: 1179 })
+    await waitFor(isEstablished)
+    const daemon = await startDaemon('later', `${daemonSession('later')} passive on;`)
+    const warned = await waitFor(({ conflict }) => typeof conflict === 'string')
+    assert.deepEqual([warned.state, warned.withheld, warned.flaps], ['Established', null, 0])
+    assert(saidOf(scene, speaker, 'tor').some(({ event }) => event === 'bgpSessionConflict'))
+    await daemon.stop()
+    await waitFor(({ conflict }) => conflict === null)
+  })
+
+  test('a passive speaker accepts the router only after the other session has ended', async () => {
+    const router = createBird('accept-r')
+    const dialling = `local port 1179 as ${THEIRS}; neighbor ${scene.ipv4('accept')} port 1179 as ${OURS};`
+    await router.startWith(formatConfig('accept-r', [routerSession(scene.ipv4('accept')), dialling]))
+    const daemon = await startDaemon('accept', daemonSession('accept'))
+    await waitForRoute(router, POD_NETWORK)
+    const spec = { peerAddress: scene.ipv4('accept-r'), passive: true }
+    const { waitFor } = await startSpeaker('accept', spec, ['--bgp-listen', ':1179'])
+    await sleep(ATTEMPTS_MS)
+    assert(isHeldDown(await waitFor((one) => isHeldDown(one) || isEstablished(one))))
+    await daemon.stop()
+    await waitForRoute(router, SERVICE_ROUTE)
+  })
+
+  test('the connection of a killed speaker is no conflict, even if the router cannot acknowledge its end', async () => {
+    const router = createBird('restart-r')
+    await router.startWith(formatConfig('restart-r', [routerSession(scene.ipv4('restart'))]))
+    const spec = { peerAddress: scene.ipv4('restart-r'), enableGracefulRestart: true }
+    const first = await startSpeaker('restart', spec)
+    await waitForRoute(router, SERVICE_ROUTE)
+    const [, oldEnd = ''] = await listConnections('restart-r')
+    const rule = `add rule inet t c tcp sport ${oldEnd.split(':').at(-1)} drop`
+    const chain = 'add table inet t; add chain inet t c { type filter hook input priority 0; }'
+    await scene.host('restart-r').run(['nft', `${chain}; ${rule}`])
+    first.speaker.signal('SIGKILL')
+    await first.speaker.ended()
+    const { speaker, waitFor } = await startSpeaker('restart', spec)
+    await waitFor(isEstablished)
+    assert.doesNotMatch(scene.logOf(speaker), /bgpSessionConflict/)
+  })
+})

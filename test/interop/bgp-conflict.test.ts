@@ -1,0 +1,8 @@
+// SPDX-License-Identifier: Apache-2.0
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { runScript } from '../lab/failover-sandbox.ts'
+
+test('the speaker leaves the BGP session of another daemon alone (bgp-conflict-cases.ts)', async () => {
+  await runScript([join(import.meta.dirname, 'bgp-conflict-cases.ts')])
+})
