@@ -38,11 +38,13 @@ export type BfdView = Readonly<SessionHistory> &
     echo: Readonly<{ intervalMs: number; detectMs: number }> | null
     /** Why the session could not be opened or changed. */
     fault: string | null
+    /** Set while the peer sends single-hop BFD to a multihop session, or the reverse: what was seen, and the fix. */
+    portMismatch: string | null
     counters: BfdSessionCounters
   }>
 
 /** A snapshot of the session. */
-export function viewOf(peer: PeerSession): BfdView {
+export function viewOf(peer: PeerSession, portMismatch: string | null): BfdView {
   const { need, names } = peer.shared
   const { address, local, link, device, profile, timers } = need
   const { session } = peer
@@ -75,6 +77,7 @@ export function viewOf(peer: PeerSession): BfdView {
     echo: echo && { intervalMs: echo.intervalUs / 1000, detectMs: echo.detectUs / 1000 },
     ...peer.history,
     fault: peer.fault,
+    portMismatch,
     counters: peer.counters,
   }
 }

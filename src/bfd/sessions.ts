@@ -12,6 +12,7 @@ import { type ControlPacket, type Diag, decode, MALFORMATIONS, type Malformation
 import { isProven } from './fsm.ts'
 import { type BfdNeed, describeNeed, type SharedNeed, shareNeeds, sideOf } from './need.ts'
 import { PeerSession, type PeerTurn } from './peer-session.ts'
+import { PortMismatchDetector } from './port-mismatch.ts'
 import { BfdPorts } from './ports.ts'
 import { newDiscriminator } from './session.ts'
 import { type BfdView, viewOf } from './session-view.ts'
@@ -55,6 +56,7 @@ const LEAVING_MS = 2500
 export class BfdSessions {
   readonly #options: BfdSessionsOptions
   readonly #ports: BfdPorts
+  readonly #mismatches: PortMismatchDetector
   readonly #places = new Map<string, PeerSession>()
   readonly #names = new Map<string, PeerSession>()
   readonly #drops = new Map<BfdDrop, number>()
@@ -71,6 +73,7 @@ export class BfdSessions {
   constructor(options: BfdSessionsOptions) {
     this.#options = options
     this.#ports = new BfdPorts(options.reflex)
+    this.#mismatches = new PortMismatchDetector(this.#ports, options)
     options.reflex.listen({
       onPacket: (arrival) => this.#onPacket(arrival),
       onSilence: (id) => this.#with(id, (peer) => this.#tell(peer, peer.onSilence())),
@@ -119,7 +122,7 @@ export class BfdSessions {
   }
 
   *views(): Iterable<BfdView> {
-    for (const peer of this.#places.values()) yield viewOf(peer)
+    for (const peer of this.#places.values()) yield viewOf(peer, this.#mismatches.describe(peer))
   }
 
   /** Ignored packets since the start, by reason, including the reflex's reasons. */
@@ -181,7 +184,11 @@ export class BfdSessions {
   }
 
   #tryLater(): void {
-    this.#retry ??= this.#options.clock.after(RETRY_MS, () => this.#openMissing())
+    this.#retry ??= this.#options.clock.after(RETRY_MS, () => {
+      this.#openMissing()
+      this.#mismatches.listen([...this.#places.values()])
+      this.#closeUnneeded()
+    })
   }
 
   /** Closes their sockets, too, unless other sessions use them. Those that are Up detect the loss themselves. */
@@ -234,13 +241,17 @@ export class BfdSessions {
   }
 
   #closeUnneeded(): void {
-    this.#ports.keep([...this.#places.values(), ...this.#leaving.keys()].map(({ shared }) => shared.need))
+    const peers = [...this.#places.values()]
+    const needs = [...peers, ...this.#leaving.keys()].map(({ shared }) => shared.need)
+    this.#ports.keep(needs, this.#mismatches.listWatched(peers))
   }
 
-  #onPacket({ session, bytes }: BfdArrival): void {
+  #onPacket(arrival: BfdArrival): void {
+    const { session, bytes } = arrival
     const packet = decode(bytes)
     if ('malformed' in packet) return this.#drop(packet.malformed)
     const told = session === null ? undefined : this.#sessionOf(session)
+    if (!told) this.#mismatches.record(arrival, this.#places.values())
     if (!told) return this.#isLeaving(session) ? undefined : this.#drop('unknownSession')
     const peer = this.#meant(told, packet)
     if (!isProven(peer.session, packet)) {

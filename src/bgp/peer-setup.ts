@@ -9,7 +9,14 @@ import type { SessionView } from './view.ts'
 
 /** Why a peer is not dialled: a code from docs/errors.md, and a message. */
 export type Withheld = Readonly<{
-  reason: 'notListening' | 'sourceAddressMissing' | 'noNeighbour' | 'interfaceMissing' | 'waitsForBfd' | 'nodeLeaving'
+  reason:
+    | 'notListening'
+    | 'sourceAddressMissing'
+    | 'noNeighbour'
+    | 'interfaceMissing'
+    | 'waitsForBfd'
+    | 'nodeLeaving'
+    | 'bgpSessionConflict'
   message: string
 }>
 

@@ -3,7 +3,7 @@
  * The network interfaces of the kernel. `os/` implements this on Linux, `test/sim/` in memory, and `test/contract/`
  * tests both with the same suite.
  */
-import { WIDTH } from './ip.ts'
+import { type Ip, WIDTH } from './ip.ts'
 import { type Cidr, formatCidr, parseCidr } from './prefix.ts'
 
 /** A network interface. */
@@ -36,6 +36,33 @@ export type Link = Readonly<{
   linkLocalMayFloat?: boolean
   /** Addresses in use except link-local IPv6 ones, in the kernel's order, at most 64 of each family. */
   addresses: readonly LinkAddress[]
+  /**
+   * The prefixes that the routing tables reach on this link without a gateway, as `192.0.2.0/24`. Absent if the routes
+   * do not tell, and the prefixes of the addresses stand in for them: the link is down, it is a tunnel, or the tables
+   * are too large to read.
+   */
+  onLinkPrefixes?: readonly string[]
+  /** The link is the device of a VRF. */
+  isVrf?: boolean
+}>
+
+/** A packet for which a route is looked up, as in `ip route get`. */
+export type RouteQuery = Readonly<{
+  to: Ip
+  /** Our address, which policy routing may depend on; null: the kernel chooses it. */
+  from: Ip | null
+  /** The device of a VRF, or the interface of a link-local address; null: the default VRF. */
+  device: string | null
+}>
+
+/** How the kernel would send a packet. */
+export type KernelRoute = Readonly<{
+  /** The name of the outgoing interface. */
+  link: string
+  /** The destination is the next hop: no router lies in between. */
+  isOnLink: boolean
+  /** The source address in canonical text; null if the node has none for this destination. */
+  source: string | null
 }>
 
 /** An address in canonical text, and the length of its prefix on the link; the full length: it stands alone. */
@@ -65,19 +92,32 @@ export function hasVirtualMac({ mac }: Pick<Link, 'mac'>): boolean {
   return mac !== null && VIRTUAL_MACS.some((start) => mac.startsWith(start))
 }
 
-/** The networks of these links, each once. An address that stands alone has none. */
+/**
+ * The networks to which these links are attached, each once: the prefixes of their addresses, and their on-link routes.
+ * A single address is no network. To find out whether an address is reached without a gateway, use on-link.ts.
+ */
 export function networksOf(links: readonly Link[]): readonly Cidr[] {
-  const all = links.flatMap(({ addresses }) =>
-    addresses.flatMap((one) => parseCidr(`${one.address}/${one.prefixBits}`) ?? []),
-  )
+  const all = links
+    .flatMap(({ addresses, onLinkPrefixes = [] }) => [...addresses.map(formatAddress), ...onLinkPrefixes])
+    .flatMap((text) => parseCidr(text) ?? [])
   const networks = all.filter(({ family, prefixBits }) => prefixBits < WIDTH[family])
   return [...new Map(networks.map((network) => [formatCidr(network), network])).values()]
+}
+
+/** `192.0.2.5/24`. */
+export function formatAddress({ address, prefixBits }: LinkAddress): string {
+  return `${address}/${prefixBits}`
 }
 
 /** The links of this network namespace. */
 export interface Links {
   /** All links, as of the last change. */
   list(): readonly Link[]
+  /**
+   * Asks the routing table, including its policy rules. Null if there is no route. `onChange` does not report every
+   * change of the result: routes through gateways change too often on a node.
+   */
+  lookUpRoute(query: RouteQuery): KernelRoute | null
   /** Calls back after each change, once for simultaneous changes. Listeners stay until `close`. */
   onChange(listener: () => void): void
   close(): void

@@ -49,6 +49,16 @@ export interface PeerListener {
   close(): void
 }
 
+/** An established TCP connection of another process. Addresses are in canonical text, without a scope. */
+export type ForeignConnection = Readonly<{
+  local: SocketAddress
+  remote: SocketAddress
+  /** The index of the interface or VRF device to which the socket is bound; 0: none. */
+  deviceIndex: number
+  /** The DSCP of the packets that it sends (RFC 2474). */
+  dscp: number
+}>
+
 /** Opens sockets to and from peers. Both calls reject with a Fault that says what is missing. */
 export interface PeerSockets {
   dial(dial: PeerDial): Promise<PeerStream>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { defaultLinkIn, gatewaysIn, listensIn, macIn, macOf, nameServersIn } from './kernel-readings.ts'
+import { defaultLinkIn, gatewaysIn, macIn, macOf, nameServersIn } from './kernel-readings.ts'
 
 const HEAD = 'Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT\n'
 const NETWORK = 'eth1\t0001A8C0\t00000000\t0001\t0\t0\t0\t00FFFFFF\t0\t0\t0\n'
@@ -32,20 +32,6 @@ test('name servers are read without comments and zones', () => {
   const text = '# nameserver 192.0.2.1\nsearch example\nnameserver 192.0.2.53 # ours\nnameserver\tfe80::1%eth0\n'
   assert.deepEqual(nameServersIn(text), ['192.0.2.53', 'fe80::1'])
 })
-
-const CONNECTIONS = `  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode
-   0: 00000000:00B3 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 33 1 0 100 0 0 10 0
-   1: 0B01A8C0:B000 0101A8C0:1F90 01 00000000:00000000 00:00000000 00000000     0        0 34 1 0 20 4 30 10 -1
-   2: 0B01A8C0:01BB 0101A8C0:B001 01 00000000:00000000 00:00000000 00000000     0        0 35 1 0 20 4 30 10 -1
-`
-for (const [port, expected] of [
-  [179, true],
-  [443, false],
-  [8080, false],
-] as const) {
-  test(`port ${port} is ${expected ? '' : 'not '}listened on`, () =>
-    assert.equal(listensIn(CONNECTIONS, port), expected))
-}
 
 const NEIGHBOURS = `IP address       HW type     Flags       HW address            Mask     Device
 192.0.2.11       0x1         0x2         02:00:00:00:00:11     *        eth0

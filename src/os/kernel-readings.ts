@@ -11,13 +11,10 @@ const ROUTES_6 = '/proc/net/ipv6_route'
 /** In a Pod with the network of its host, the kubelet puts the name servers of the node there. */
 const RESOLVER = '/etc/resolv.conf'
 const NEIGHBOURS = '/proc/net/arp'
-const CONNECTIONS = ['/proc/net/tcp', '/proc/net/tcp6']
 const RAW_SOCKETS = ['/proc/net/raw', '/proc/net/raw6']
 /** The table shows the IP protocol of a raw socket as its port: 112 is VRRP, and keepalived uses 51 with `auth_type AH`. */
 const VRRP_SOCKET = /:00(?:70|33)$/
 const STRICT = 1
-/** TCP_LISTEN in the kernel's numbers. */
-const LISTENING = '0A'
 const ANYWHERE = '00000000'
 
 /** Whether the link drops packets whose sender is reached by another link. Of the two settings, the higher one counts. */
@@ -60,11 +57,6 @@ export function nameServersIn(resolver: string): readonly string[] {
   return Array.from(resolver.matchAll(/^nameserver[ \t]+([\da-f.:]+)/gim), ([, address = '']) => address)
 }
 
-/** Whether a program listens on this TCP port. */
-export function isListenedOn(port: number): boolean {
-  return CONNECTIONS.some((path) => listensIn(read(path), port))
-}
-
 /** The IPv4 default gateway that has this MAC address in the kernel's neighbour table; null if there is none. */
 export function findGatewayByMac(mac: string): string | null {
   return gatewaysIn(read(ROUTES), '').find((gateway) => macOf(gateway) === mac) ?? null
@@ -87,12 +79,6 @@ export function defaultLinkIn(routes: string): string | null {
 
 function defaultRoutesIn(routes: string): readonly (readonly string[])[] {
   return rowsOf(routes).filter(([, destination, , , , , , mask]) => destination === ANYWHERE && mask === ANYWHERE)
-}
-
-/** The same, from the text of a table of connections. */
-export function listensIn(connections: string, port: number): boolean {
-  const end = `:${port.toString(16).toUpperCase().padStart(4, '0')}`
-  return rowsOf(connections).some(([, local, , state]) => local?.endsWith(end) && state === LISTENING)
 }
 
 /** The same, from the text of the table of ARP neighbours. One without an answer has the MAC address 00:00:00:00:00:00. */

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The links of this network namespace, read again whenever the kernel reports a change. Needs no capability. */
 import { Fault } from '../lib/fault.ts'
-import type { Link, Links } from '../lib/net.ts'
+import type { KernelRoute, Link, Links, RouteQuery } from '../lib/net.ts'
 import { systemFault } from './fault.ts'
 import { isVrrpRunning } from './kernel-readings.ts'
 import { type Handle, loadNative } from './native.ts'
 import { decodeLinks } from './netlink.ts'
+import { addOnLinkPrefixes, dumpDirectRoutes, lookUpRoute } from './routes.ts'
 
 /** Minimum interval between two reads during many changes, … */
 const PAUSE_MS = 20
@@ -46,6 +47,10 @@ class LinuxLinks implements Links {
     return this.#links
   }
 
+  lookUpRoute(query: RouteQuery): KernelRoute | null {
+    return lookUpRoute(query, this.#links)
+  }
+
   onChange(listener: () => void): void {
     this.#listeners.push(listener)
   }
@@ -60,7 +65,9 @@ class LinuxLinks implements Links {
   #read(): Link[] {
     const dump = this.#native.linksDump()
     if (typeof dump === 'number') throw systemFault(dump, 'list the network interfaces')
-    return decodeLinks(dump, { hasVrrp: isVrrpRunning() })
+    const links = decodeLinks(dump, { hasVrrp: isVrrpRunning() })
+    const routes = dumpDirectRoutes()
+    return routes ? addOnLinkPrefixes(links, routes) : links
   }
 
   /** The first change is read immediately; changes during the pause are read together when it ends. */

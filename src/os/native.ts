@@ -78,6 +78,8 @@ export type Native = Readonly<{
   bfdBeat(reflex: Handle, withinMs: number): void
   bfdClose(reflex: Handle): void
   linksDump(): Uint8Array | number
+  /** Sends one netlink request and returns the replies; see `netlink_request` in netlink.h. */
+  netlinkRequest(protocol: number, request: Uint8Array): Uint8Array | number
   linksWatch(listener: () => void): Handle | number
   linksUnwatch(watch: Handle): void
   /** The listener is called once for each `routersArm`, and once at the start. */

@@ -104,7 +104,7 @@ const STACKED: [string, string, Link][] = [
   [
     'a VRF: NOARP',
     linkMessage('09000000', 'c1040100', `${named('red')}${MAC}${kind('vrf')}`),
-    { ...ETHERNET, index: 9, name: 'red', broadcast: false, multicast: false, noArp: true },
+    { ...ETHERNET, index: 9, name: 'red', isVrf: true, broadcast: false, multicast: false, noArp: true },
   ],
 ]
 for (const [title, hex, expected] of STACKED) {

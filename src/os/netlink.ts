@@ -24,13 +24,21 @@ const ATTRIBUTE_ADDRESS = 1
 const ATTRIBUTE_NAME = 3
 const ATTRIBUTE_MTU = 4
 const ATTRIBUTE_MASTER = 10
+const ATTRIBUTE_LINK_INFO = 18
+/** The two upper bits of an attribute's type are flags. */
+const ATTRIBUTE_TYPE_MASK = 0x3fff
+const LINK_INFO_KIND = 1
+const FLAG_REQUEST = 0x001
+const FLAG_DUMP = 0x300
 const FLAG_UP = 1 << 0
 const FLAG_BROADCAST = 1 << 1
 const FLAG_NOARP = 1 << 7
 const FLAG_MULTICAST = 1 << 12
 const FLAG_LOWER_UP = 1 << 16
 
-const FAMILIES = new Map<number | undefined, Family>([
+/** The kernel's numbers of the address families: AF_INET and AF_INET6. */
+export const FAMILY_NUMBERS = { ipv4: 2, ipv6: 10 } as const
+export const FAMILIES = new Map<number | undefined, Family>([
   [2, 'ipv4'],
   [10, 'ipv6'],
 ])
@@ -56,17 +64,11 @@ const NOT_USABLE = 0x08 | 0x40
 export function decodeLinks(bytes: Uint8Array, { hasVrrp = false } = {}): Link[] {
   const links: Link[] = []
   const found = new Map<number, Addresses>()
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-  for (let at = 0; at + HEADER_BYTES <= bytes.length; ) {
-    const length = view.getUint32(at, true)
-    if (length < HEADER_BYTES || at + length > bytes.length) break
-    const type = view.getUint16(at + 4, true)
-    const body = bytes.subarray(at + HEADER_BYTES, at + length)
+  for (const { type, body } of splitMessages(bytes)) {
     if (type === NEWLINK) {
       const link = decodeLink(body)
       if (link) links.push(link)
     } else if (type === NEWADDR) noteAddress(body, found, hasVrrp)
-    at += (length + 3) & ~3
   }
   return links.map((link) => {
     const addresses = found.get(link.index)
@@ -75,6 +77,36 @@ export function decodeLinks(bytes: Uint8Array, { hasVrrp = false } = {}): Link[]
     const floating = hasVrrp && linkLocal?.skipsDad && { linkLocalMayFloat: true }
     return { ...link, linkLocal: linkLocal && formatIp(linkLocal.ip), ...floating, addresses: others }
   })
+}
+
+/** Yields the type and the body of each message. Skips a truncated one at the end. */
+export function* splitMessages(bytes: Uint8Array): Generator<Readonly<{ type: number; body: Uint8Array }>> {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+  for (let at = 0; at + HEADER_BYTES <= bytes.length; ) {
+    const length = view.getUint32(at, true)
+    if (length < HEADER_BYTES || at + length > bytes.length) break
+    yield { type: view.getUint16(at + 4, true), body: bytes.subarray(at + HEADER_BYTES, at + length) }
+    at += (length + 3) & ~3
+  }
+}
+
+/** Encodes a request from its fixed header and its attributes, whose lengths must be multiples of 4 bytes. */
+export function encodeRequest(
+  { type, isDump }: Readonly<{ type: number; isDump: boolean }>,
+  header: Uint8Array,
+  attributes: ReadonlyMap<number, Uint8Array> = new Map(),
+): Uint8Array {
+  const parts = [...attributes].flatMap(([kind, value]) => [encodeNumber((kind << 16) | (4 + value.length)), value])
+  const message = Buffer.concat([new Uint8Array(HEADER_BYTES), header, ...parts])
+  message.writeUInt32LE(message.length)
+  message.writeUInt16LE(type, 4)
+  message.writeUInt16LE(isDump ? FLAG_REQUEST | FLAG_DUMP : FLAG_REQUEST, 6)
+  return message
+}
+
+/** Encodes an unsigned 32-bit number. */
+export function encodeNumber(value: number): Uint8Array {
+  return new Uint8Array(Uint32Array.of(value).buffer)
 }
 
 type LinkLocal = Readonly<{ ip: Ip; skipsDad: boolean; createdCs: number }>
@@ -123,11 +155,13 @@ function sharedBits({ own, theirs }: Readonly<{ own: Ip; theirs: Ip }>, bits: nu
   return bits <= width && mask(own, bits).bits === mask(theirs, bits).bits ? bits : width
 }
 
-function ipOf(bytes: Uint8Array | undefined, family: Family): Ip | null {
+/** Null if the attribute is missing or has another length. */
+export function ipOf(bytes: Uint8Array | undefined, family: Family): Ip | null {
   return bytes && bytes.length * 8 === WIDTH[family] ? readIp(bytes, family) : null
 }
 
-function readNumber(bytes: Uint8Array | undefined): number | null {
+/** Reads an unsigned 32-bit number; null if the attribute is missing or has another length. */
+export function readNumber(bytes: Uint8Array | undefined): number | null {
   return bytes?.length === 4 ? new DataView(bytes.buffer, bytes.byteOffset, 4).getUint32(0, true) : null
 }
 
@@ -140,7 +174,9 @@ function decodeLink(bytes: Uint8Array): Link | undefined {
   const address = attributes.get(ATTRIBUTE_ADDRESS)
   if (!name) return undefined
   const ethernet = view.getUint16(2, true) === HARDWARE_ETHERNET && address?.length === 6
+  const kind = decodeAttributes(attributes.get(ATTRIBUTE_LINK_INFO) ?? new Uint8Array()).get(LINK_INFO_KIND)
   return {
+    ...(kind && new TextDecoder().decode(kind) === 'vrf\0' && { isVrf: true }),
     index: view.getInt32(4, true),
     name: new TextDecoder().decode(name).replace(/\0.*$/s, ''),
     mac: ethernet ? formatMac(address) : null,
@@ -157,13 +193,14 @@ function decodeLink(bytes: Uint8Array): Link | undefined {
   }
 }
 
-function decodeAttributes(bytes: Uint8Array): Map<number, Uint8Array> {
+/** Returns the values of a series of attributes by their types. */
+export function decodeAttributes(bytes: Uint8Array): Map<number, Uint8Array> {
   const attributes = new Map<number, Uint8Array>()
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   for (let at = 0; at + 4 <= bytes.length; ) {
     const length = view.getUint16(at, true)
     if (length < 4 || at + length > bytes.length) break
-    attributes.set(view.getUint16(at + 2, true), bytes.subarray(at + 4, at + length))
+    attributes.set(view.getUint16(at + 2, true) & ATTRIBUTE_TYPE_MASK, bytes.subarray(at + 4, at + length))
     at += (length + 3) & ~3
   }
   return attributes

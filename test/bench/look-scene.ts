@@ -47,7 +47,12 @@ const clock: Clock = {
 }
 const real = openLinks()
 while (!real.list().some(({ name, carrier }) => name === 'eth0' && carrier)) await sleep(10)
-const links = { list: () => real.list().filter(({ name }) => name !== 'owner'), onChange: () => {}, close: () => {} }
+const links = {
+  list: () => real.list().filter(({ name }) => name !== 'owner'),
+  lookUpRoute: real.lookUpRoute.bind(real),
+  onChange: () => {},
+  close: () => {},
+}
 const ring = new Set(['node-1', 'node-2', 'node-3'])
 const told = new Map([['node-2', [OWNER_MAC]]])
 const common = { node: 'node-1', clock, log: createLog('none') }

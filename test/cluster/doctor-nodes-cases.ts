@@ -5,6 +5,7 @@
  */
 import assert from 'node:assert/strict'
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { after, before, test } from 'node:test'
 import { apply } from '../../lab/cluster/apply.ts'
 import { metallb, pool } from '../../lab/cluster/objects.ts'
@@ -21,6 +22,11 @@ let plugin: ChildProcess
 /** Runs a command of a shell on a node. */
 function onNode(node: NodeName, command: string): void {
   execFileSync('ip', ['netns', 'exec', node, 'sh', '-c', command], { stdio: 'pipe' })
+}
+
+/** Starts a Node.js script on a node. */
+function runOnNode(node: NodeName, script: string) {
+  return spawn('ip', ['netns', 'exec', node, process.execPath, '-e', script], { stdio: ['ignore', 'pipe', 'inherit'] })
 }
 
 /** Resolves with the sentence of a condition of the node's speaker, or with '' when it has none. */
@@ -62,8 +68,7 @@ before(async () => {
   onNode('node-1', 'ip link add eth1 type veth peer name far && ip address add 10.0.5.11/24 dev eth1')
   onNode('node-1', 'ip link set eth1 up && ip link set far up && ip route replace default via 192.168.1.200')
   onNode('node-1', 'sysctl -w net.ipv4.conf.eth1.rp_filter=1 && ip link set dev eth0 mtu 9000')
-  const listen = "require('node:net').createServer().listen(179)"
-  plugin = spawn('ip', ['netns', 'exec', 'node-2', process.execPath, '-e', listen], { stdio: 'ignore' })
+  plugin = runOnNode('node-2', 'net.createServer().listen(179)')
   await scene.start('node-1')
   await scene.start('node-2')
   await scene.watching()
@@ -77,10 +82,27 @@ test('a strict reverse-path filter on a second card, and larger packets than the
   await commandsMend('node-1', ['reversePathFilter', 'mtuDiffers'])
 })
 
-test('another program speaks BGP, and our session does not come up', async () => {
-  assert.match(await said('node-2', 'bgpPortTaken', true), /no session with BGPPeer tor;/)
-  plugin.kill()
-  await said('node-2', 'bgpPortTaken', false)
+test('the speaker reports the BGP connection of another process, and not its listener', async (context) => {
+  const peerAddress = '192.168.1.11'
+  const listener = runOnNode(
+    'node-1',
+    "net.createServer((c) => c.on('error', () => {})).listen(179, () => console.log())",
+  )
+  context.after(() => listener.kill())
+  await once(listener.stdout, 'data')
+  const client = runOnNode('node-2', `net.connect(179, '${peerAddress}', () => console.log())`)
+  context.after(() => client.kill())
+  await once(client.stdout, 'data')
+  await apply(scene.server.client, [
+    metallb('BGPPeer', 'core', { myASN: 64512, peerASN: 64512, peerAddress }, 'v1beta2'),
+  ])
+  assert.match(
+    await said('node-2', 'bgpSessionConflict', true),
+    /^BGPPeer core: another process .* spec\.sourceAddress/,
+  )
+  client.kill()
+  // BGPPeer tor is still down, and the plugin still listens on port 179.
+  await said('node-2', 'bgpSessionConflict', false)
 })
 
 test('an interface that no node has; pools in the wrong network', async () => {

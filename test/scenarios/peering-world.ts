@@ -10,6 +10,7 @@ import { createLog, type Log } from '../../src/lib/log.ts'
 import { Metrics } from '../../src/lib/metrics.ts'
 import type { Link } from '../../src/lib/net.ts'
 import type { KubeObject } from '../../src/lib/object.ts'
+import type { ForeignConnection } from '../../src/lib/peer-sockets.ts'
 import { registerPeerMetrics } from '../../src/programs/speaker/routers/bgp-metrics.ts'
 import { Peering } from '../../src/programs/speaker/routers/peering.ts'
 import type { PeeringOptions } from '../../src/programs/speaker/routers/peering-options.ts'
@@ -100,6 +101,8 @@ export class PeeringWorld {
   readonly clock = this.bgp.clock
   readonly datagrams = new SimNetwork(this.clock)
   readonly api = new MemoryObjects()
+  /** The connections of other processes on the node. Tests replace this function. */
+  listForeignConnections: () => readonly ForeignConnection[] = () => []
 
   constructor(...all: readonly KubeObject[]) {
     this.api.apply(...BASE, ...all)
@@ -163,6 +166,7 @@ export class PeeringNode {
       node: 'iris1',
       links: this.links,
       sockets: this.sockets,
+      listForeignConnections: () => world.listForeignConnections(),
       openRouters: () => this.routers,
       openReflex: () => {
         this.hasReflex = true
@@ -178,7 +182,8 @@ export class PeeringNode {
       ...fields,
     })
     this.peering.onSession((news) => {
-      this.story.push(`${news.type} ${news.peer}${'why' in news ? `: ${news.why}` : ''}`)
+      if (news.type !== 'conflictsChanged')
+        this.story.push(`${news.type} ${news.peer}${'why' in news ? `: ${news.why}` : ''}`)
     })
     this.speaker = this.#speaker(fields.ignoreExcludeLabel ?? false)
     registerPeerMetrics(this.metrics, this.peering.readings)

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A network in memory: links that tests plug in. */
-import type { Link, Links } from '../../src/lib/net.ts'
+import { formatIp } from '../../src/lib/ip.ts'
+import type { KernelRoute, Link, Links, RouteQuery } from '../../src/lib/net.ts'
+import { onLink } from '../../src/lib/on-link.ts'
+import { linksFor } from '../../src/programs/speaker/routers/own-side.ts'
 
 export class SimLinks implements Links {
   #links: readonly Link[]
@@ -13,6 +16,12 @@ export class SimLinks implements Links {
 
   list(): readonly Link[] {
     return this.#links
+  }
+
+  /** The simulated routing table has on-link routes only. */
+  lookUpRoute({ to, from, device }: RouteQuery): KernelRoute | null {
+    const found = onLink(to, linksFor({ vrf: device }, this.#links))
+    return found && { link: found.link.name, isOnLink: true, source: formatIp(from ?? found.own) }
   }
 
   onChange(listener: () => void): void {

@@ -161,6 +161,7 @@ export const BFD: BfdView = {
   downEvents: 1,
   lastDown: { why: 'the detection time has expired', atMs: NOW_MS - 7_200_000 },
   fault: null,
+  portMismatch: null,
   counters: { controlIn: 100, controlOut: 101, echoIn: 3, echoOut: 4, looped: 5 },
 }
 

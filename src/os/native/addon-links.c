@@ -29,12 +29,29 @@ static napi_value links_dump(napi_env env, napi_callback_info info) {
   return result;
 }
 
+/* netlinkRequest(protocol, request): Buffer | -errno */
+static napi_value request(napi_env env, napi_callback_info info) {
+  napi_value arguments[2];
+  uint8_t *message = NULL;
+  size_t message_len = 0;
+  if (!addon_arguments(env, info, 2, arguments) || !addon_bytes(env, arguments[1], &message, &message_len)) return NULL;
+  uint8_t *bytes = NULL;
+  size_t len = 0;
+  napi_value result = NULL;
+  int error = netlink_request(addon_int32(env, arguments[0]), message, message_len, &bytes, &len);
+  if (error != 0) return addon_number(env, error);
+  napi_create_buffer_copy(env, len, bytes, NULL, &result);
+  free(bytes);
+  return result;
+}
+
 static void on_readable(uv_poll_t *poll, int status, int events) {
   (void)events;
   struct watch *watch = poll->data;
-  netlink_discard(watch->fd);
+  int has_changed = netlink_discard(watch->fd);
   /* Lost messages (ENOBUFS) are an error of the socket. They also mean a change, but libuv has stopped polling. */
   if (status < 0) uv_poll_start(poll, UV_READABLE, on_readable);
+  else if (!has_changed) return;
   napi_handle_scope scope = NULL;
   napi_value listener = NULL;
   napi_value self = NULL;
@@ -105,6 +122,7 @@ static napi_value links_unwatch(napi_env env, napi_callback_info info) {
 
 void addon_init_links(napi_env env, napi_value exports) {
   addon_export(env, exports, "linksDump", links_dump);
+  addon_export(env, exports, "netlinkRequest", request);
   addon_export(env, exports, "linksWatch", links_watch);
   addon_export(env, exports, "linksUnwatch", links_unwatch);
 }

@@ -14,9 +14,10 @@
 #define DISCARD_LIMIT 1024 /* the rest makes the socket readable again */
 #define LOOPBACK 1         /* its index in every network namespace */
 #define ADDRESS_LIMIT 64   /* a node may have thousands, if kube-proxy adds those of Services */
+#define MAX_ROUTES 20000   /* reading a full Internet table would block the event loop for seconds */
 
-static int netlink_open(int flags, uint32_t groups) {
-  int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | flags, NETLINK_ROUTE);
+static int netlink_open(int protocol, int flags, uint32_t groups) {
+  int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | flags, protocol);
   if (fd < 0) return -errno;
   struct sockaddr_nl address = {.nl_family = AF_NETLINK, .nl_groups = groups};
   if (bind(fd, (struct sockaddr *)&address, sizeof address) == 0) return fd;
@@ -50,12 +51,27 @@ static int request_addresses(int fd) {
   return send(fd, &request, sizeof request, 0) == (ssize_t)sizeof request ? 0 : -errno;
 }
 
-/* Counts consecutive addresses of the same link and family. */
+/* Counts consecutive addresses of the same link and family, and all routes of a dump. */
 struct run {
+  int protocol;
+  int routes;
   uint32_t index;
   uint8_t family;
   int count;
 };
+
+/* Whether the message is about a unicast route without a gateway. */
+static int is_direct_route(const struct nlmsghdr *message) {
+  if (message->nlmsg_len < NLMSG_SPACE(sizeof(struct rtmsg))) return 0;
+  const struct rtmsg *route = NLMSG_DATA(message);
+  if (route->rtm_type != RTN_UNICAST || (route->rtm_flags & RTM_F_CLONED)) return 0;
+  int left = (int)RTM_PAYLOAD(message);
+  for (const struct rtattr *at = RTM_RTA(route); RTA_OK(at, left); at = RTA_NEXT(at, left)) {
+    int type = at->rta_type & NLA_TYPE_MASK;
+    if (type == RTA_GATEWAY || type == RTA_VIA || type == RTA_MULTIPATH || type == RTA_ENCAP) return 0;
+  }
+  return 1;
+}
 
 /*
  * Selects links and their addresses. Of addresses that stand for this host alone (/32, /128), only the first ones of
@@ -63,13 +79,15 @@ struct run {
  */
 static int is_wanted(const struct nlmsghdr *message, struct run *run) {
   if (message->nlmsg_type == RTM_NEWLINK) return 1;
+  if (run->protocol == NETLINK_SOCK_DIAG) return 1;
+  if (message->nlmsg_type == RTM_NEWROUTE) return !(message->nlmsg_flags & NLM_F_MULTI) || is_direct_route(message);
   if (message->nlmsg_type != RTM_NEWADDR || message->nlmsg_len < NLMSG_LENGTH(sizeof(struct ifaddrmsg))) return 0;
   const struct ifaddrmsg *address = NLMSG_DATA(message);
   if (address->ifa_family != AF_INET && address->ifa_family != AF_INET6) return 0;
   int is_host = address->ifa_prefixlen == (address->ifa_family == AF_INET ? 32 : 128);
   if (!is_host || address->ifa_scope == RT_SCOPE_LINK || address->ifa_index == LOOPBACK) return 1;
   if (address->ifa_index != run->index || address->ifa_family != run->family)
-    *run = (struct run){.index = address->ifa_index, .family = address->ifa_family};
+    *run = (struct run){.protocol = run->protocol, .index = address->ifa_index, .family = address->ifa_family};
   return run->count < ADDRESS_LIMIT && ++run->count;
 }
 
@@ -88,18 +106,20 @@ static int take(const uint8_t *datagram, int left, struct run *run, uint8_t **ou
   for (const struct nlmsghdr *at = (const void *)datagram; NLMSG_OK(at, left); at = NLMSG_NEXT(at, left)) {
     if (at->nlmsg_type == NLMSG_DONE) return dump_result(at);
     if (at->nlmsg_type == NLMSG_ERROR) return ((const struct nlmsgerr *)NLMSG_DATA(at))->error;
+    if (at->nlmsg_type == RTM_NEWROUTE && ++run->routes > MAX_ROUTES) return -E2BIG;
     if (!is_wanted(at, run)) continue;
     memcpy(*out + *out_len, at, at->nlmsg_len);
     *out_len += NLMSG_ALIGN(at->nlmsg_len);
+    if (!(at->nlmsg_flags & NLM_F_MULTI)) return 1; /* the only reply to a request that is no dump */
   }
   return 0;
 }
 
-static int read_dump(int fd, int (*request)(int), uint8_t **out, size_t *len) {
+static int read_replies(int fd, int protocol, uint8_t **out, size_t *len) {
   uint8_t *datagram = malloc(READ_BYTES);
   if (!datagram) return -ENOMEM;
-  struct run run = {0};
-  int state = request(fd);
+  struct run run = {.protocol = protocol};
+  int state = 0;
   while (state == 0) {
     ssize_t got = recv(fd, datagram, READ_BYTES, 0);
     if (got < 0 && errno == EINTR) continue;
@@ -112,10 +132,12 @@ static int read_dump(int fd, int (*request)(int), uint8_t **out, size_t *len) {
 int netlink_dump_links(uint8_t **out, size_t *len) {
   *out = NULL;
   *len = 0;
-  int fd = netlink_open(0, 0);
+  int fd = netlink_open(NETLINK_ROUTE, 0, 0);
   if (fd < 0) return fd;
-  int error = read_dump(fd, request_links, out, len);
-  if (error == 0) error = read_dump(fd, request_addresses, out, len);
+  int error = request_links(fd);
+  if (error == 0) error = read_replies(fd, NETLINK_ROUTE, out, len);
+  if (error == 0) error = request_addresses(fd);
+  if (error == 0) error = read_replies(fd, NETLINK_ROUTE, out, len);
   close(fd);
   if (error == 0) return 0;
   free(*out);
@@ -123,10 +145,37 @@ int netlink_dump_links(uint8_t **out, size_t *len) {
   return error;
 }
 
-int netlink_watch_links(void) { return netlink_open(SOCK_NONBLOCK, RTMGRP_LINK | RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR); }
+int netlink_request(int protocol, const uint8_t *request, size_t request_len, uint8_t **out, size_t *len) {
+  *out = NULL;
+  *len = 0;
+  int fd = netlink_open(protocol, 0, 0);
+  if (fd < 0) return fd;
+  /* Makes the kernel apply the filter in the header of a dump request. Kernels before 4.20 send everything. */
+  int on = 1;
+  if (protocol == NETLINK_ROUTE) setsockopt(fd, SOL_NETLINK, NETLINK_GET_STRICT_CHK, &on, sizeof on);
+  int error = send(fd, request, request_len, 0) < 0 ? -errno : read_replies(fd, protocol, out, len);
+  close(fd);
+  if (error == 0) return 0;
+  free(*out);
+  *out = NULL;
+  return error;
+}
 
-void netlink_discard(int fd) {
-  uint8_t unused[1];
-  for (int i = 0; i < DISCARD_LIMIT; i++)
-    if (recv(fd, unused, sizeof unused, MSG_DONTWAIT) < 0 && errno == EAGAIN) return;
+int netlink_watch_links(void) {
+  uint32_t groups = RTMGRP_LINK | RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR | RTMGRP_IPV4_ROUTE | RTMGRP_IPV6_ROUTE;
+  return netlink_open(NETLINK_ROUTE, SOCK_NONBLOCK, groups);
+}
+
+int netlink_discard(int fd) {
+  _Alignas(struct nlmsghdr) uint8_t datagram[1024];
+  const struct nlmsghdr *message = (const void *)datagram;
+  int has_changed = 0;
+  for (int i = 0; i < DISCARD_LIMIT; i++) {
+    ssize_t got = recv(fd, datagram, sizeof datagram, MSG_DONTWAIT);
+    if (got < 0 && errno == EAGAIN) break;
+    int is_route = NLMSG_OK(message, got) && (message->nlmsg_type == RTM_NEWROUTE || message->nlmsg_type == RTM_DELROUTE);
+    /* A route that replaces another one may have replaced a direct route. */
+    if (!is_route || is_direct_route(message) || (message->nlmsg_flags & NLM_F_REPLACE)) has_changed = 1;
+  }
+  return has_changed;
 }

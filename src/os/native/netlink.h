@@ -12,10 +12,19 @@
  */
 int netlink_dump_links(uint8_t **out, size_t *len);
 
-/* Opens a non-blocking socket that is readable when a link or address changes. Returns the descriptor or -errno. */
+/*
+ * Sends one request of NETLINK_ROUTE or NETLINK_SOCK_DIAG, and returns the replies like `netlink_dump_links`. Of a dump
+ * of routes, only unicast routes without a gateway are returned; -E2BIG if the dump has more than 20,000 routes.
+ */
+int netlink_request(int protocol, const uint8_t *request, size_t request_len, uint8_t **out, size_t *len);
+
+/* Opens a non-blocking socket that is readable when a link, address or route changes. Returns the descriptor or -errno. */
 int netlink_watch_links(void);
 
-/* Discards waiting messages: any change causes a new dump, and so do lost messages (ENOBUFS). */
-void netlink_discard(int fd);
+/*
+ * Discards waiting messages. Returns whether a new dump is needed: after any change except that of a route through a
+ * gateway, and after lost messages (ENOBUFS).
+ */
+int netlink_discard(int fd);
 
 #endif

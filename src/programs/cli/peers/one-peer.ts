@@ -46,6 +46,7 @@ function sessionRows(peer: unknown, nowMs: number): Fact[] {
     ['AS', `${asOf(peer)}, and we are ${wordAt(peer, 'localAsn')}`],
     ['state', since === '' ? textAt(peer, 'state') : `${textAt(peer, 'state')} for ${elapsedSince(since, nowMs)}`],
     ['not dialled', reasonText(peer)],
+    ['conflict', reasonText(peer) === '' ? textAt(peer, 'conflict') : ''],
     ['connection', connectionText(peer)],
     ['router ID', [textAt(peer, 'peerRouterId'), `ours ${textAt(peer, 'routerId')}`].filter(Boolean).join(', ')],
     ['families', wordsAt(peer, 'families')],
@@ -147,6 +148,7 @@ function bfdRows(session: unknown, nowMs: number): Fact[] {
     ['control', `${count('controlOut')} packets sent, ${count('controlIn')} received`],
     ['echo', `${count('echoOut')} packets sent, ${count('echoIn')} received`],
     ['last down', errorText(session, 'lastDown', nowMs)],
+    ['wrong port', textAt(session, 'portMismatch')],
     ['not opened', textAt(session, 'fault')],
     ['came up', `${countAt(session, 'upEvents')} times, went down ${countAt(session, 'downEvents')} times`],
   ]

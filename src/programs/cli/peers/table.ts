@@ -13,16 +13,25 @@ export function peersTable(document: unknown, nowMs: number): string {
   const peers = listAt(document, 'peers')
   const title = `BGP PEERS OF ${textAt(document, 'node') || 'THIS NODE'}`
   const rows = peers.map((peer) => rowOf(peer, nowMs))
-  const table = section(title, HEADS, rows) + peers.map(limitsLine).join('')
+  const table =
+    section(title, HEADS, rows) +
+    peers.map(formatWarnings).join('') +
+    formatLine(textAt(document, 'conflictCheckFailure'))
   const held = listAt(document, 'held').length
   if (held === 0) return table
   const subject = held === 1 ? '1 route is' : `${held} routes are`
   return `${table}${subject} held back: metallb peers NAME says which, and why.\n`
 }
 
-function limitsLine(peer: unknown): string {
-  const limits = textAt(peer, 'limits')
-  return limits && `${printable(`${textAt(peer, 'name')}: ${limits}.`)}\n`
+/** The conflict of a session that is down is in its row already. */
+function formatWarnings(peer: unknown): string {
+  const conflict = isEstablished(peer) ? textAt(peer, 'conflict') : ''
+  const warnings = [textAt(peer, 'limits'), conflict, textAt(peer, 'bfd', 'portMismatch')]
+  return warnings.map((warning) => warning && formatLine(`${textAt(peer, 'name')}: ${warning}`)).join('')
+}
+
+function formatLine(text: string): string {
+  return text && `${printable(`${text}.`)}\n`
 }
 
 function rowOf(peer: unknown, nowMs: number): Row {

@@ -2,8 +2,8 @@
 /** What the links of this node say about the search for connections: whether it can work, and with which nodes. */
 import type { Family, Ip } from '../../../lib/ip.ts'
 import type { Link } from '../../../lib/net.ts'
+import { onLink } from '../../../lib/on-link.ts'
 import type { Node } from '../../../model/node.ts'
-import { onLink } from '../routers/own-side.ts'
 
 /** Interfaces that betray a data plane in which conntrack does not know the connections of Services. */
 const OTHER_DATA_PLANES: ReadonlyMap<string, string> = new Map([

@@ -3,9 +3,9 @@
 import { type Clock, sleep } from '../../../lib/clock.ts'
 import { formatIp, type Ip, parseIp } from '../../../lib/ip.ts'
 import { type Link, networksOf } from '../../../lib/net.ts'
+import { onLink } from '../../../lib/on-link.ts'
 import { remember } from '../../../lib/remember.ts'
 import type { Node } from '../../../model/node.ts'
-import { onLink } from '../routers/own-side.ts'
 import type { Questions } from './questions.ts'
 
 export type StationsOptions = Readonly<{

@@ -2,22 +2,17 @@
 
 import type { Finding } from '../../../advice/finding.ts'
 import { localLinks } from '../../../l2/scan.ts'
-import { defaultLink, isListenedOn, isStrict } from '../../../os/kernel-readings.ts'
+import { defaultLink, isStrict } from '../../../os/kernel-readings.ts'
 import type { Reported } from '../cluster.ts'
 import { listRequiredInterfaces, listUnusableInterfaces } from '../layer2/unusable-interfaces.ts'
 import { decodeMetadata } from '../ring/ring-metadata.ts'
-import { isEstablished, perBgpPeer } from '../routers/peers-readings.ts'
 import { type Companion, type NodeScene, nodeFindings } from './node-findings.ts'
-
-const BGP_PORT = 179
 
 /** Returns what is wrong with this node now. */
 export function lookAtNode(parts: Reported): readonly Finding[] {
   const { speaker, responder, membership, routing, links, excludeInterfaces } = parts
   const { node, configuration } = speaker.view
   const local = [...localLinks(links.list(), excludeInterfaces).values()]
-  const peers = perBgpPeer(routing.readings.peers())
-  const silentPeers = peers.filter((peer) => !isEstablished(peer)).map(({ name }) => name)
   const cards = local.filter(({ addresses }) => addresses.length > 0)
   const strictLinks = new Set(cards.map(({ name }) => name).filter(isStrict))
   return nodeFindings({
@@ -28,14 +23,13 @@ export function lookAtNode(parts: Reported): readonly Finding[] {
       ? listUnusableInterfaces(listRequiredInterfaces(configuration.model, node), responder)
       : [],
     ring: membership && ringOf(membership),
-    // The tables of routes and connections can be long, so they are read only where they matter.
+    // The table of routes can be long, so it is read only where it matters.
     kernel: {
       strictLinks,
       defaultLink: strictLinks.size > 0 && cards.length > 1 ? defaultLink() : null,
-      hasBgpPort: silentPeers.length > 0 && isListenedOn(BGP_PORT),
     },
-    silentPeers,
-    listens: routing.listens,
+    bgpConflicts: routing.readings.conflicts?.() ?? new Map(),
+    bgpConflictCheckFailure: routing.readings.conflictCheckFailure?.() ?? null,
   })
 }
 

@@ -36,7 +36,7 @@ const other = (fields: Partial<Companion> = {}): Companion => ({
 const ring = (companion: Partial<Companion> = {}, unreached: readonly string[] = []) => ({
   ring: { address: '192.168.1.11', port: 7946, watchPort: 7947, companions: [other(companion)], unreached },
 })
-const KERNEL = { strictLinks: new Set<string>(), defaultLink: 'eth0', hasBgpPort: false }
+const KERNEL = { strictLinks: new Set<string>(), defaultLink: 'eth0' }
 const strict = (...links: readonly string[]) => ({ kernel: { ...KERNEL, strictLinks: new Set(links) } })
 const at = (name: string, address: string, conditions: readonly object[] = []) =>
   node(name, {}, { addresses: [{ type: 'InternalIP', address }], conditions })
@@ -47,8 +47,8 @@ const BARE: Omit<NodeScene, 'model'> = {
   links: [ETH0],
   ...ring(),
   kernel: KERNEL,
-  silentPeers: [],
-  listens: false,
+  bgpConflicts: new Map(),
+  bgpConflictCheckFailure: null,
 }
 const LAN = pool('lan', ['192.168.1.100-192.168.1.110'])
 const FAR = pool('far', ['203.0.113.0/28'])
@@ -117,13 +117,18 @@ const CASES: readonly Case[] = [
   ['a node with an unknown MTU', ring({ mtu: 0 }), [], {}],
   ['a node behind a router with a smaller MTU', ring({ mtu: 1400, address: '192.168.2.12' }), [], {}],
   [
-    'another program that speaks BGP, and a session that does not come up',
-    { kernel: { ...KERNEL, hasBgpPort: true }, silentPeers: ['tor'] },
+    'sessions of another BGP daemon',
+    {
+      bgpConflicts: new Map([
+        ['tor', 'first'],
+        ['tor%2', 'second'],
+        ['spine', 'third'],
+      ]),
+    },
     [],
-    { bgpPortTaken: /on port 179, and there is no session with BGPPeer tor;/ },
+    { bgpSessionConflict: /^BGPPeer tor and spine: first$/ },
   ],
-  ['another program that speaks BGP, with all sessions up', { kernel: { ...KERNEL, hasBgpPort: true } }, [], {}],
-  ['our own port', { kernel: { ...KERNEL, hasBgpPort: true }, silentPeers: ['tor'], listens: true }, [], {}],
+  ['a failed check for such sessions', { bgpConflictCheckFailure: 'why' }, [], { bgpSessionsNotChecked: /^why$/ }],
   [
     'an interface that this node lacks',
     {},

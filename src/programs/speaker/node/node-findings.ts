@@ -3,9 +3,11 @@
 
 import type { Finding } from '../../../advice/finding.ts'
 import { NODE_CODES, type NodeCode } from '../../../advice/node-codes.ts'
+import { bgpPeerOf } from '../../../bgp/peer-setup.ts'
 import { answersArp } from '../../../l2/scan.ts'
 import { formatIp, parseIp } from '../../../lib/ip.ts'
 import { type Link, networksOf } from '../../../lib/net.ts'
+import { onLink } from '../../../lib/on-link.ts'
 import { formatCidr } from '../../../lib/prefix.ts'
 import { describeUnusable, type UnusableInterface } from '../../../lib/unusable-interface.ts'
 import type { L2Advertisement } from '../../../model/advertisement.ts'
@@ -13,7 +15,6 @@ import type { Model } from '../../../model/model.ts'
 import { isInNetwork, type Pool } from '../../../model/pool.ts'
 import { list } from '../../../model/wording.ts'
 import { filterUnusable, listProtocols } from '../../../plan/interfaces.ts'
-import { onLink } from '../routers/own-side.ts'
 
 /** Another speaker of the ring. */
 export type Companion = Readonly<{
@@ -49,10 +50,10 @@ export type NodeScene = Readonly<{
     hearsOtherKey?: boolean
   }> | null
   kernel: KernelReadings
-  /** Names of the BGPPeers of this node without an established session. */
-  silentPeers: readonly string[]
-  /** Whether the speaker itself listens on the port of BGP. */
-  listens: boolean
+  /** By the name of a session: the message about another daemon's session between the same addresses. */
+  bgpConflicts: ReadonlyMap<string, string>
+  /** Why the speaker cannot check for such sessions; null if it can. */
+  bgpConflictCheckFailure: string | null
 }>
 
 /** What the kernel tells about this network namespace. */
@@ -61,8 +62,6 @@ export type KernelReadings = Readonly<{
   strictLinks: ReadonlySet<string>
   /** The link of the default route; null if there is none. */
   defaultLink: string | null
-  /** Whether somebody listens on the port of BGP. */
-  hasBgpPort: boolean
 }>
 
 /** `fix`: the command to run on the node; absent if the message says what to do. */
@@ -73,7 +72,8 @@ const FLAWS: readonly (readonly [NodeCode, (scene: NodeScene) => NodeFlaw | null
   ['speakerUnwatched', speakerUnwatched],
   ['reversePathFilter', reversePathFilter],
   ['mtuDiffers', mtuDiffers],
-  ['bgpPortTaken', bgpPortTaken],
+  ['bgpSessionConflict', findBgpSessionConflict],
+  ['bgpSessionsNotChecked', ({ bgpConflictCheckFailure: message }) => (message === null ? null : { message })],
   ['interfaceMissing', (scene) => checkUnusableInterfaces(scene) ?? interfaceMissing(scene)],
   ['noCarrier', noCarrier],
   ['poolOutsideNetworks', poolOutsideNetworks],
@@ -147,11 +147,11 @@ function isOn(link: Link, address: string): boolean {
   return ip !== undefined && onLink(ip, [link]) !== null
 }
 
-/** A router has one session with each address: if another program has it, ours cannot come up. */
-function bgpPortTaken({ silentPeers, listens, kernel }: NodeScene): NodeFlaw | null {
-  if (!kernel.hasBgpPort || listens || silentPeers.length === 0) return null
-  const message = `another program here, probably the network plugin, speaks BGP on port 179, and there is no session with BGPPeer ${list(silentPeers)}; a router takes one session from each address, so turn off that of the other program, or give the BGPPeer a sourceAddress`
-  return { message }
+/** The message has the addresses of the first session; `peers` lists all of them. */
+function findBgpSessionConflict({ bgpConflicts }: NodeScene): NodeFlaw | null {
+  const [message] = bgpConflicts.values()
+  const names = [...new Set(bgpConflicts.keys().map(bgpPeerOf))]
+  return message === undefined ? null : { message: `BGPPeer ${list(names)}: ${message}` }
 }
 
 /** Finds advertisements whose interfaces exist, but cannot be used. An interface that is down is left to `noCarrier`. */

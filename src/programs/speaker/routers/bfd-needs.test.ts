@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { peer } from '../../../../test/plan/sample-world.ts'
+import { SimLinks } from '../../../../test/sim/wire.ts'
 import type { BfdNeed } from '../../../bfd/sessions.ts'
 import { type Ip, parseIp } from '../../../lib/ip.ts'
 import type { Link } from '../../../lib/net.ts'
@@ -33,9 +34,12 @@ const ETH0: Link = {
 }
 const RED: Link = { ...ETH0, index: 7, name: 'red', linkLocal: null, addresses: [] }
 const IN_RED: Link = { ...ETH0, index: 8, name: 'eth8', hasMaster: true, master: 7 }
-const NEAR: Near = { links: [ETH0], neighbour: null, live: null }
-const need = (fields: Partial<Peer> = {}, near: Partial<Near> = {}, profile: Partial<BfdProfile> = {}) =>
-  bfdNeed(peer('tor', ['n1'], fields), { ...PROFILE, ...profile }, { ...NEAR, ...near })
+const need = (fields: Partial<Peer> = {}, near: Partial<Near> = {}, profile: Partial<BfdProfile> = {}) => {
+  const tor = peer('tor', ['n1'], fields)
+  const { links = [ETH0] } = near
+  const route = tor.address && new SimLinks(links).lookUpRoute({ to: tor.address, from: null, device: tor.vrf })
+  return bfdNeed(tor, { ...PROFILE, ...profile }, { links, route, neighbour: null, live: null, ...near })
+}
 const place = (found: BfdNeed | null) =>
   found && [found.address, found.local, found.link ?? '-', found.device ?? '-'].join(' ')
 
@@ -54,10 +58,18 @@ test('a bare profile: what FRR takes for unset', () => {
 const UNNUMBERED = { address: null, interface: 'eth0' }
 const heard = { neighbour: 'fe80::1' }
 const OFF_LINK = { address: ip('198.51.100.1') }
+const ON_LINK = { link: 'eth0', isOnLink: true, source: '192.168.1.10' }
 const PLACES: readonly (readonly [string, Partial<Peer>, Partial<Near>, string | null])[] = [
   ['over the link that it is on', {}, {}, '192.168.1.1 192.168.1.10 eth0 -'],
   ['over several hops where that is said', { ebgpMultiHop: true }, {}, '192.168.1.1 0.0.0.0 - -'],
   ['over several hops where it is on no link', OFF_LINK, {}, '198.51.100.1 0.0.0.0 - -'],
+  ['over one hop by an on-link route', OFF_LINK, { route: ON_LINK }, '198.51.100.1 192.168.1.10 eth0 -'],
+  [
+    'over several hops by a gateway inside our prefix',
+    {},
+    { route: { ...ON_LINK, isOnLink: false } },
+    '192.168.1.1 0.0.0.0 - -',
+  ],
   ['from the sourceAddress', { ...OFF_LINK, sourceAddress: ip('192.168.1.10') }, {}, '198.51.100.1 192.168.1.10 - -'],
   ['not from an address that is elsewhere', { sourceAddress: ip('192.168.1.99') }, {}, null],
   ['by an interface', UNNUMBERED, heard, 'fe80::1 fe80::5 eth0 -'],

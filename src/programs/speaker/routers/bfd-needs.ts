@@ -2,10 +2,10 @@
 /** Determines which BFD session a BGPPeer needs (RFC 5881, RFC 5883). Pure. */
 import type { BfdNeed } from '../../../bfd/sessions.ts'
 import { formatIp } from '../../../lib/ip.ts'
-import type { Link } from '../../../lib/net.ts'
+import type { KernelRoute, Link } from '../../../lib/net.ts'
 import type { BfdProfile } from '../../../model/bfd-profile.ts'
 import type { Peer } from '../../../model/peer.ts'
-import { hasAddress, linksFor, onLink } from './own-side.ts'
+import { hasAddress, linksFor } from './own-side.ts'
 
 /** FRR's defaults, which guides assume. */
 const INTERVAL_MS = 300
@@ -15,6 +15,8 @@ const MINIMUM_TTL = 254
 
 export type Near = Readonly<{
   links: readonly Link[]
+  /** The route to the peer's address; null if there is none. */
+  route: KernelRoute | null
   /** Link-local address of the router on the peer's interface; null if none was heard. */
   neighbour: string | null
   /** The present need of this peer, if its session is Up or not yet taken for down; otherwise null. */
@@ -23,7 +25,7 @@ export type Near = Readonly<{
 
 /**
  * What a peer with a BFD profile needs: a session over one hop on the peer's link, or over several hops with
- * ebgpMultiHop or if the peer is on no link. Null while the peer's place is unknown, or if our own address for it is
+ * ebgpMultiHop or if the route to the peer has a gateway. Null while the peer's place is unknown, or if our own address for it is
  * missing. A session that is Up but has lost its link, our address or the router's advertisements stays unchanged: it
  * finds by itself that nothing comes through, and then ends the BGP session.
  */
@@ -43,7 +45,7 @@ function isOf({ address, interface: link, sourceAddress, vrf }: Peer, live: BfdN
   return address !== null && formatIp(address) === live.address
 }
 
-function foundNeed(peer: Peer, profile: BfdProfile, { links: all, neighbour }: Near): BfdNeed | null {
+function foundNeed(peer: Peer, profile: BfdProfile, { links: all, neighbour, route }: Near): BfdNeed | null {
   const links = linksFor(peer, all)
   const shared = { name: peer.name, device: peer.vrf, profile: profile.name, timers: timersOf(profile) }
   if (peer.interface !== null) {
@@ -53,11 +55,11 @@ function foundNeed(peer: Peer, profile: BfdProfile, { links: all, neighbour }: N
   }
   const { address, sourceAddress } = peer
   if (!address || (sourceAddress && !hasAddress(sourceAddress, links))) return null
-  const near = peer.ebgpMultiHop ? null : onLink(address, links)
-  const own = sourceAddress ?? near?.own
+  const near = route?.isOnLink && !peer.ebgpMultiHop ? route : null
+  const own = sourceAddress ? formatIp(sourceAddress) : near?.source
   // For several hops the kernel knows our address at the start of the route.
-  const local = own ? formatIp(own) : address.family === 'ipv4' ? '0.0.0.0' : '::'
-  return { ...shared, address: formatIp(address), local, link: near?.link.name ?? null }
+  const local = own ?? (address.family === 'ipv4' ? '0.0.0.0' : '::')
+  return { ...shared, address: formatIp(address), local, link: near?.link ?? null }
 }
 
 function timersOf(profile: BfdProfile): BfdNeed['timers'] {

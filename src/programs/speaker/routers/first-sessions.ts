@@ -18,7 +18,9 @@ export function firstSessionsLack(
   sinceMs: number,
 ): string | null {
   if (sinceMs >= PATIENCE_MS) return null
-  const missing = [...peers].filter(({ withheld, session }) => withheld === null && session.counters.ups === 0)
+  // During a migration, MetalLB's FRR has the session until the controller removes it from this node.
+  const isExpected = ({ withheld }: Pick<PeerView, 'withheld'>) => !withheld || withheld.reason === 'bgpSessionConflict'
+  const missing = [...peers].filter((peer) => isExpected(peer) && peer.session.counters.ups === 0)
   return missing.length === 0 ? null : `waits for the first session with ${list(missing.map(({ name }) => name))}`
 }
 

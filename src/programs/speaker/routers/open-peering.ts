@@ -7,6 +7,7 @@ import { unguessable } from '../../../lib/unguessable.ts'
 import { openBfdReflex } from '../../../os/bfd-reflex.ts'
 import { openPeerSockets } from '../../../os/peer-sockets.ts'
 import { openRouters } from '../../../os/routers.ts'
+import { listForeignConnections } from '../../../os/tcp-connections.ts'
 import type { SpeakerFlags } from '../../flags/daemon-flags.ts'
 import { Peering } from './peering.ts'
 import type { PeeringOptions } from './peering-options.ts'
@@ -14,7 +15,7 @@ import type { PeeringOptions } from './peering-options.ts'
 /** The flags for BGP. */
 export type PeeringFlags = Pick<PeeringOptions, 'listen' | 'drainMs' | 'ignoreExcludeLabel' | 'drainOnCordon'>
 
-type Surroundings = 'sockets' | 'openRouters' | 'openReflex' | 'clock' | 'random'
+type Surroundings = 'sockets' | 'listForeignConnections' | 'openRouters' | 'openReflex' | 'clock' | 'random'
 
 /** Opens nothing before there is a peer, except the port of --bgp-listen. Rejects with a Fault if that fails. */
 export async function openPeering(options: Omit<PeeringOptions, Surroundings>): Promise<Peering> {
@@ -22,6 +23,7 @@ export async function openPeering(options: Omit<PeeringOptions, Surroundings>): 
   const peering = new Peering({
     ...options,
     sockets: openPeerSockets(),
+    listForeignConnections,
     openRouters: () =>
       openRouters({
         links,

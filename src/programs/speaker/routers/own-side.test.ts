@@ -2,10 +2,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { node, peer } from '../../../../test/plan/sample-world.ts'
+import { SimLinks } from '../../../../test/sim/wire.ts'
 import { formatIp, type Ip, parseIp } from '../../../lib/ip.ts'
 import type { Link } from '../../../lib/net.ts'
+import { onLink } from '../../../lib/on-link.ts'
 import type { Peer } from '../../../model/peer.ts'
-import { hasAddress, linksFor, onLink, ownAddresses, routerIdOf } from './own-side.ts'
+import { hasAddress, linksFor, ownAddresses, routerIdOf } from './own-side.ts'
 
 const ip = (text: string): Ip => parseIp(text) ?? assert.fail(text)
 
@@ -68,7 +70,8 @@ const NEXT_HOPS: [string, Peer, string, string][] = [
 ]
 for (const [name, given, local, expected] of NEXT_HOPS) {
   test(`next hops: ${name}`, () => {
-    const { ipv4, ipv6, linkLocal } = ownAddresses(given, local, LINKS)
+    const route = given.address && new SimLinks(LINKS).lookUpRoute({ to: given.address, from: null, device: null })
+    const { ipv4, ipv6, linkLocal } = ownAddresses(given, local, { links: LINKS, route })
     assert.equal([ipv4, ipv6, linkLocal].map((one) => (one ? formatIp(one) : '-')).join(' '), expected)
   })
 }

@@ -3,13 +3,10 @@
 import { crc32 } from 'node:zlib'
 import type { OwnAddresses } from '../../../bgp/attributes.ts'
 import { type Family, formatIp, type Ip, parseIp } from '../../../lib/ip.ts'
-import type { Link } from '../../../lib/net.ts'
-import { mask } from '../../../lib/prefix.ts'
+import type { KernelRoute, Link } from '../../../lib/net.ts'
+import { onLink } from '../../../lib/on-link.ts'
 import type { Node } from '../../../model/node.ts'
 import type { Peer } from '../../../model/peer.ts'
-
-/** One of our addresses, and the link that has it. */
-export type OnLink = Readonly<{ link: Link; own: Ip }>
 
 /**
  * The links that lead to the peer. With a VRF these are its own device and its members. Otherwise these are all links,
@@ -20,19 +17,6 @@ export function linksFor({ vrf }: Pick<Peer, 'vrf'>, links: readonly Link[]): re
     return [...links.filter(({ hasMaster }) => !hasMaster), ...links.filter(({ hasMaster }) => hasMaster)]
   const device = links.find(({ name }) => name === vrf)
   return device ? links.filter((link) => link === device || link.master === device.index) : []
-}
-
-/** Our address and link for a peer at `ip`, by the longest prefix that contains it; null if it is on no link. */
-export function onLink(ip: Ip, links: readonly Link[]): OnLink | null {
-  let best: (OnLink & Readonly<{ prefixBits: number }>) | null = null
-  for (const link of links) {
-    for (const { address, prefixBits } of link.addresses) {
-      const own = parseIp(address)
-      if (own?.family !== ip.family || mask(own, prefixBits).bits !== mask(ip, prefixBits).bits) continue
-      if (!best || prefixBits > best.prefixBits) best = { link, own, prefixBits }
-    }
-  }
-  return best && { link: best.link, own: best.own }
 }
 
 /** Whether a link of this machine has the address. */
@@ -54,9 +38,13 @@ function addressesOf(links: readonly Link[]): Set<string> {
 
 /**
  * The next hops of a session from `local` (which may have a scope): that address, the first one of the other family on
- * the same link, and the link-local one if the peer is on the link as well (RFC 2545 §3).
+ * the same link, and the link-local one if the peer is on the link as well (RFC 2545 §3). `route` leads to the peer.
  */
-export function ownAddresses(peer: Peer, local: string, all: readonly Link[]): OwnAddresses {
+export function ownAddresses(
+  peer: Peer,
+  local: string,
+  { links: all, route }: Readonly<{ links: readonly Link[]; route: KernelRoute | null }>,
+): OwnAddresses {
   const links = linksFor(peer, all)
   const [text = ''] = local.split('%')
   const own = parseIp(text)
@@ -68,14 +56,14 @@ export function ownAddresses(peer: Peer, local: string, all: readonly Link[]): O
     if (own?.family === family && text !== named?.linkLocal) return own
     return named ? firstOf(family, named) : null
   }
-  return { ipv4: of('ipv4'), ipv6: of('ipv6'), linkLocal: linkLocalFor(peer, own, named) }
+  const isOnLink = peer.address === null || (route?.isOnLink === true && route.link === named?.name)
+  return { ipv4: of('ipv4'), ipv6: of('ipv6'), linkLocal: isOnLink ? linkLocalFor(own, named) : null }
 }
 
-/** Null for an IPv4 session, which does not need one, and for a peer behind a router, which cannot reach it. */
-function linkLocalFor(peer: Peer, own: Ip | undefined, link: Link | undefined): Ip | null {
+/** Null for an IPv4 session, which does not need one. */
+function linkLocalFor(own: Ip | undefined, link: Link | undefined): Ip | null {
   if (own?.family !== 'ipv6' || !link) return null
-  const isNear = peer.address === null || onLink(peer.address, [link]) !== null
-  return isNear && link.linkLocal !== null ? (parseIp(link.linkLocal) ?? null) : null
+  return link.linkLocal !== null ? (parseIp(link.linkLocal) ?? null) : null
 }
 
 /**
@@ -92,7 +80,8 @@ export function routerIdOf(
   const link =
     peer.address === null
       ? links.find(({ name }) => name === peer.interface)
-      : onLink(peer.sourceAddress ?? peer.address, links)?.link
+      : (links.find((one) => peer.sourceAddress && hasAddress(peer.sourceAddress, [one])) ??
+        onLink(peer.sourceAddress ?? peer.address, links)?.link)
   const near = peer.address?.family === 'ipv4' ? onLink(peer.address, links)?.own : undefined
   const candidates = [
     peer.routerId,

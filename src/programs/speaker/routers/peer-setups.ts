@@ -36,6 +36,12 @@ export function peerSetup(peer: Peer, around: SetupContext): PeerSetup {
   return { name: peer.name, config: configOf(peer, around), reach: reachOf(peer, around) }
 }
 
+/** Keeps the session down if `conflicts` has a message for its name. */
+export function withhold(setup: PeerSetup, conflicts: ReadonlyMap<string, string>): PeerSetup {
+  const message = conflicts.get(setup.name)
+  return message === undefined ? setup : { ...setup, reach: without('bgpSessionConflict', message) }
+}
+
 function configOf(peer: Peer, { node, routerId }: SetupContext): Config {
   const { gracefulRestart } = peer
   const families = familiesOf(peer)

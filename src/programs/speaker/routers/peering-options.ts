@@ -2,9 +2,10 @@
 /** What `Peering` needs of its node, and its flags. */
 import type { BfdReflex } from '../../../lib/bfd-reflex.ts'
 import type { Clock } from '../../../lib/clock.ts'
+import type { Ip } from '../../../lib/ip.ts'
 import type { Log } from '../../../lib/log.ts'
 import type { Links } from '../../../lib/net.ts'
-import type { PeerSockets } from '../../../lib/peer-sockets.ts'
+import type { ForeignConnection, PeerSockets } from '../../../lib/peer-sockets.ts'
 import type { Routers } from '../../../lib/routers.ts'
 import type { SocketAddress } from '../../../lib/sockets.ts'
 import type { Peer } from '../../../model/peer.ts'
@@ -13,6 +14,8 @@ export type PeeringOptions = Readonly<{
   node: string
   links: Links
   sockets: PeerSockets
+  /** The established TCP connections of other processes with these addresses. Throws a Fault if it cannot tell. */
+  listForeignConnections(remotes: readonly Ip[]): readonly ForeignConnection[]
   /** Called for the first peer that is named by its interface. */
   openRouters(): Routers
   /** Called for the first peer with a BFD profile. */

@@ -20,17 +20,20 @@ import type { Peer } from '../../../model/peer.ts'
 import type { Orders } from '../../listeners/orders.ts'
 import { bfdNeed } from './bfd-needs.ts'
 import { BgpDebug } from './bgp-debug.ts'
+import { ConflictDetector } from './conflict-detector.ts'
 import { farewellFor, leaveFor } from './farewell.ts'
 import { firstSessionsLack } from './first-sessions.ts'
 import { Drain, type DrainState, type Leaving, leavingOf } from './leaving.ts'
 import { NearRouters } from './near-routers.ts'
-import { lostAddresses, ownAddresses, routerIdOf } from './own-side.ts'
+import { lostAddresses, ownAddresses } from './own-side.ts'
 import { PeerBfd } from './peer-bfd.ts'
 import { addressOf, isMoved, renamedPeers } from './peer-places.ts'
-import { peerSetup } from './peer-setups.ts'
+import { PeerRoutes } from './peer-routes.ts'
+import { peerSetup, withhold } from './peer-setups.ts'
 import type { PeeringOptions } from './peering-options.ts'
 import { isEstablished, type PeerReadings, perBgpPeer } from './peers-readings.ts'
-import type { Routing, SessionNews } from './routing.ts'
+import { RouterIdCache } from './router-ids.ts'
+import { type Routing, type SessionNews, WITHHELD_EVENTS } from './routing.ts'
 import { SessionLog } from './session-log.ts'
 
 /** Time limit for routers to take what is on its way to them, when this speaker stops. */
@@ -44,8 +47,9 @@ export class Peering implements Routing {
   readonly #drain: Drain
   readonly #said: SessionLog
   readonly #debug: BgpDebug
-  /** Kept until another one is configured: a link that comes or goes must not restart sessions. */
-  readonly #routerIds = new Map<string, number>()
+  readonly #detector: ConflictDetector
+  readonly #routes: PeerRoutes
+  readonly #routerIds = new RouterIdCache()
   #model: Model | null = null
   #peers: readonly Peer[] = []
   /** The former peers, whose last events may come now. */
@@ -69,8 +73,17 @@ export class Peering implements Routing {
     this.#said = new SessionLog(log)
     // An operator asked for these messages, so they are logged at any level. They are not part of the history.
     this.#debug = new BgpDebug(createLog('info'), this.readings)
+    const onChange = () => {
+      this.#apply()
+      this.#tellSession({ type: 'conflictsChanged' })
+    }
+    this.#detector = new ConflictDetector({ ...options, peers: () => this.#bgp.peers(), onChange })
+    this.#routes = new PeerRoutes(options, () => {
+      this.#apply()
+      this.#bgp.addressesChanged()
+    })
     this.#bgp = new BgpSpeaker({
-      sockets,
+      sockets: this.#detector.guard(sockets),
       clock,
       random,
       restarting: true,
@@ -157,8 +170,7 @@ export class Peering implements Routing {
   /** The sessions go on under the new name. If more than the name is new, `#apply` ends them as for any change. */
   #rename(from: string, to: string): void {
     this.#bgp.rename(from, to)
-    const routerId = this.#routerIds.get(from)
-    if (routerId !== undefined) this.#routerIds.set(to, routerId)
+    this.#routerIds.rename(from, to)
     this.#options.log.info(`BGPPeer ${to} takes over from BGPPeer ${from}`, { event: 'sessionRenamed', bgpPeer: to })
     this.#tellSession({ type: 'renamed', peer: from })
     const up = perBgpPeer(this.#bgp.peers()).find((view) => view.name === to && isEstablished(view))
@@ -195,6 +207,8 @@ export class Peering implements Routing {
       configured: (name) => this.#peerOf(name),
       sent: (name) => this.#bgp.sent(name),
       held: (name) => this.#bgp.held(name),
+      conflicts: () => this.#detector.conflicts,
+      conflictCheckFailure: () => this.#detector.failure,
       bfd: () => this.#bfd.views(),
       bfdDropped: () => this.#bfd.drops(),
     }
@@ -219,6 +233,8 @@ export class Peering implements Routing {
     const daemonSetDeleted = mayReturn && isRemoved !== undefined && (await isRemoved())
     this.#isFrozen = true
     this.#drain.stop()
+    this.#routes.close()
+    this.#detector.close()
     const leaving = leavingOf(nodes.get(node), { ignoreExcludeLabel, drainOnCordon, daemonSetDeleted })
     const views = [...this.#bgp.peers()]
     for (const { name, session } of views) {
@@ -266,26 +282,16 @@ export class Peering implements Routing {
     this.#routers.watch(this.#peers.flatMap((peer) => peer.interface ?? []))
     const up = new Set([...this.#bgp.peers()].filter(isEstablished).map(({ to }) => to?.address))
     const sessions = this.#peers.flatMap((peer) => this.#routers.sessionsOf(peer, up))
+    // BFD waits, too: the router would take our packets for those of the other daemon's BFD session.
+    const blocked = this.#detector.configure(sessions.map((one) => this.#planSetup(one.peer, one.neighbour, false)))
     const needs = (this.#left ? [] : sessions).flatMap(({ peer, neighbour }) => {
-      const near = { links, neighbour, live: this.#bfd.live(peer.name) }
-      return peer.bfd ? (bfdNeed(peer, peer.bfd, near) ?? []) : []
+      if (!peer.bfd || blocked.has(peer.name)) return []
+      const near = { links, neighbour, route: this.#routes.lookUp(peer), live: this.#bfd.live(peer.name) }
+      return bfdNeed(peer, peer.bfd, near) ?? []
     })
+    this.#routes.watch(this.#peers)
     this.#bfd.configure(needs, (device) => links.find(({ name }) => name === device)?.index ?? null)
-    const setups = sessions.map(({ peer, neighbour }) => {
-      // If the place of the peer is not known, there is no BFD session yet, and BFD counts as not up.
-      const bfdUp = peer.bfd ? (this.#bfd.isUp(peer.name) ?? false) : null
-      const strictStart = peer.bfd?.strictStart ?? false
-      const around = {
-        links,
-        neighbour,
-        node: this.#options.node,
-        bfdUp,
-        strictStart,
-        leaving: this.#left,
-        listens: this.listens,
-      }
-      return peerSetup(peer, { ...around, routerId: this.#routerId(peer) })
-    })
+    const setups = sessions.map(({ peer, neighbour }) => withhold(this.#planSetup(peer, neighbour), blocked))
     // A session goes on if its path is lost, but not if another path is configured that does not exist yet.
     const ended = setups.filter(({ name, reach }) => reach.withheld && moved.has(bgpPeerOf(name)))
     if (ended.length > 0) this.#bgp.configure(setups.filter((setup) => !ended.includes(setup)))
@@ -293,6 +299,16 @@ export class Peering implements Routing {
     this.#sayWithheld(setups)
     this.#findDeaf()
     for (const reader of this.#readers) reader()
+  }
+
+  #planSetup(peer: Peer, neighbour: string | null, strictStart = peer.bfd?.strictStart ?? false): PeerSetup {
+    const { node } = this.#options
+    const links = this.#options.links.list()
+    // If the place of the peer is not known, there is no BFD session yet, and BFD counts as not up.
+    const bfdUp = peer.bfd ? (this.#bfd.isUp(peer.name) ?? false) : null
+    const routerId = this.#routerIds.get(peer, { name: node, known: this.#model?.nodes.get(node) }, links)
+    const { listens } = this
+    return peerSetup(peer, { links, neighbour, node, bfdUp, strictStart, leaving: this.#left, listens, routerId })
   }
 
   /** Finds the peers that cannot hear this node now. The result is kept, since it is needed for each Service. */
@@ -307,11 +323,11 @@ export class Peering implements Routing {
   #sayWithheld(setups: readonly PeerSetup[]): void {
     const names = new Set(setups.map(({ name }) => name))
     this.#said.forget((name) => names.has(name))
-    for (const name of this.#routerIds.keys()) if (!names.has(name)) this.#routerIds.delete(name)
+    this.#routerIds.keep(names)
     for (const { name, reach } of setups) {
       const isNews = reach.withheld && this.#said.withheld(name, reach.withheld)
-      if (isNews && reach.withheld.reason === 'notListening')
-        this.#tellSession({ type: 'impossible', peer: bgpPeerOf(name), why: reach.withheld.message })
+      const type = isNews && WITHHELD_EVENTS[reach.withheld.reason]
+      if (type) this.#tellSession({ type, peer: bgpPeerOf(name), why: reach.withheld.message })
     }
   }
 
@@ -319,21 +335,10 @@ export class Peering implements Routing {
     return this.#peers.find(({ name }) => name === bgpPeerOf(session))
   }
 
-  #routerId(peer: Peer): number {
-    const { node, links } = this.#options
-    if (peer.routerId) return Number(peer.routerId.bits)
-    const name = bgpPeerOf(peer.name)
-    const known = this.#routerIds.get(name)
-    if (known !== undefined) return known
-    const found = routerIdOf(peer, { name: node, known: this.#model?.nodes.get(node) }, links.list())
-    this.#routerIds.set(name, found)
-    return found
-  }
-
   #ownAddresses(name: string, local: SocketAddress): ReturnType<typeof ownAddresses> {
     const peer = this.#peerOf(name)
     if (!peer) return { ipv4: null, ipv6: null, linkLocal: null }
-    return ownAddresses(peer, local.address, this.#options.links.list())
+    return ownAddresses(peer, local.address, { links: this.#options.links.list(), route: this.#routes.lookUp(peer) })
   }
 
   #told(event: PeerEvent): void {

@@ -15,9 +15,11 @@ import type { ConfiguredPeer, PeerReadings } from './peers-readings.ts'
 
 /** Fields of the document `peers`. Its lists are made while they are read. It contains no secrets. */
 export function peersDocument(readings: PeerReadings): Fields {
+  const conflictCheckFailure = readings.conflictCheckFailure?.()
   return {
     node: readings.node,
     peers: peersOf(readings),
+    ...(conflictCheckFailure && { conflictCheckFailure }),
     bfd: bfdOf(readings),
     ...(readings.bfdDropped && { bfdDropped: readings.bfdDropped() }),
     routes: routesOf(readings),
@@ -25,11 +27,16 @@ export function peersDocument(readings: PeerReadings): Fields {
   }
 }
 
-function* peersOf({ peers, configured, bfd }: PeerReadings): Generator<Fields> {
+function* peersOf({ peers, configured, bfd, conflicts }: PeerReadings): Generator<Fields> {
   const sessions = new Map([...bfd()].flatMap((one) => one.names.map((name) => [name, one] as const)))
   for (const view of peers()) {
     const watch = sessions.get(view.name)
-    yield { ...placeOf(view, configured(view.name)), ...sessionFields(view), bfd: watch ? bfdFields(watch) : null }
+    yield {
+      ...placeOf(view, configured(view.name)),
+      ...sessionFields(view),
+      conflict: conflicts?.().get(view.name) ?? null,
+      bfd: watch ? bfdFields(watch) : null,
+    }
   }
 }
 

@@ -33,6 +33,10 @@ export type PeerReadings = Readonly<{
   configured(name: string): ConfiguredPeer | undefined
   sent(name: string): Iterable<SentRoute>
   held(name: string): Iterable<HeldRoute>
+  /** By the name of a session: the message about another daemon's session between the same addresses. */
+  conflicts?(): ReadonlyMap<string, string>
+  /** Why the speaker cannot check for such sessions; null if it can. */
+  conflictCheckFailure?(): string | null
   bfd(): Iterable<BfdView>
   /** Ignored BFD packets, by reason; absent without BFD. */
   bfdDropped?(): Readonly<Record<string, number>>

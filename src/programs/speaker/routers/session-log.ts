@@ -42,6 +42,8 @@ export class SessionLog {
   withheld(peer: string, { reason, message }: Withheld): boolean {
     if (this.#said.get(peer) === message) return false
     this.#said.set(peer, message)
+    // ConflictDetector has logged a warning with this message.
+    if (reason === 'bgpSessionConflict') return true
     this.#log.info(`BGP peer ${peer} is not dialled: ${message}`, {
       event: 'sessionWithheld',
       bgpPeer: peer,

@@ -263,6 +263,7 @@ export class Reports {
 
   /** Writes an Event about the session with a BGPPeer, and about Services whose first session it is. */
   session(news: SessionNews): void {
+    if (news.type === 'conflictsChanged') return
     this.#announcements.session(news.peer, news.type === 'up')
     if (news.type === 'up') this.#sessions.up(news.peer, news.warning)
     else if (news.type !== 'renamed') this.#sessions[news.type](news.peer, news.why)

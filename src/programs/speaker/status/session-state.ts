@@ -18,7 +18,13 @@ export type SessionState = Readonly<Record<(typeof FIELDS)[number], string>>
 const LONGEST_NAME = 240
 
 /** The states of all sessions of this node, by the names of their objects. */
-export function sessionStates({ node, peers, configured, bfd }: PeerReadings): ReadonlyMap<string, SessionState> {
+export function sessionStates({
+  node,
+  peers,
+  configured,
+  bfd,
+  conflicts,
+}: PeerReadings): ReadonlyMap<string, SessionState> {
   const watched = new Map([...bfd()].flatMap(({ names, state }) => names.map((name) => [name, state])))
   const states = new Map<string, SessionState>()
   for (const view of perBgpPeer(peers())) {
@@ -32,7 +38,7 @@ export function sessionStates({ node, peers, configured, bfd }: PeerReadings): R
       bgpStatus: wordOf(view),
       bfdStatus: peer.bfdProfile === null ? 'N/A' : isUp ? 'up' : 'down',
       bgpPeer: bgpPeerOf(view.name),
-      message: messageOf(view),
+      message: conflicts?.().get(view.name) ?? messageOf(view),
     }
     states.set(nameOf(state), state)
   }

@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reads the routing tables of this network namespace (rtnetlink(7)). Needs no capability.
+ *
+ *   rtmsg  u8 family · u8 destination length · u8 source length · u8 TOS · u8 table · u8 protocol · u8 scope ·
+ *          u8 type · u32 flags
+ */
+import { type Family, formatIp, parseIp, WIDTH } from '../lib/ip.ts'
+import { ipBytes } from '../lib/ip-bytes.ts'
+import type { KernelRoute, Link, RouteQuery } from '../lib/net.ts'
+import { type Cidr, formatCidr, isLinkLocal } from '../lib/prefix.ts'
+import { loadNative } from './native.ts'
+import {
+  decodeAttributes,
+  encodeNumber,
+  encodeRequest,
+  FAMILIES,
+  FAMILY_NUMBERS,
+  ipOf,
+  readNumber,
+  splitMessages,
+} from './netlink.ts'
+
+const NETLINK_ROUTE = 0
+const RTM_GETROUTE = 26
+const RTMSG_BYTES = 12
+const TYPE_OFFSET = 7
+const RTN_UNICAST = 1
+const RTN_LOCAL = 2
+const RTA_DST = 1
+const RTA_SRC = 2
+const RTA_OIF = 4
+const RTA_GATEWAY = 5
+const RTA_PREFSRC = 7
+/** A gateway of the other family (RFC 8950). */
+const RTA_VIA = 18
+
+/** As many as the addresses of a link. The widest prefixes are kept. */
+const MAX_PREFIXES_PER_LINK = 64
+/** Shorter prefixes stand in for a default route, and say nothing about the network of a link. */
+const MIN_PREFIX_BITS = 8
+
+/** A route without a gateway, and the index of its interface. */
+export type DirectRoute = Readonly<{ prefix: Cidr; index: number }>
+
+/** Asks the kernel how it would send a packet. Null if it has no route, or cannot be asked. */
+export function lookUpRoute({ to, from, device }: RouteQuery, links: readonly Link[]): KernelRoute | null {
+  const header = new Uint8Array(RTMSG_BYTES)
+  header.set([FAMILY_NUMBERS[to.family], WIDTH[to.family], from ? WIDTH[from.family] : 0])
+  const attributes = new Map([[RTA_DST, ipBytes(to)]])
+  if (from) attributes.set(RTA_SRC, ipBytes(from))
+  if (device !== null) {
+    const link = links.find(({ name }) => name === device)
+    if (!link) return null
+    attributes.set(RTA_OIF, encodeNumber(link.index))
+  }
+  const request = encodeRequest({ type: RTM_GETROUTE, isDump: false }, header, attributes)
+  const reply = loadNative().netlinkRequest(NETLINK_ROUTE, request)
+  const [message] = typeof reply === 'number' ? [] : splitMessages(reply)
+  const type = message?.body[TYPE_OFFSET]
+  if (!message || (type !== RTN_UNICAST && type !== RTN_LOCAL)) return null
+  const found = decodeAttributes(message.body.subarray(RTMSG_BYTES))
+  const link = links.find(({ index }) => index === readNumber(found.get(RTA_OIF)))
+  if (!link) return null
+  const nextHop = ipOf(found.get(RTA_GATEWAY), to.family) ?? to
+  const source = from ?? ipOf(found.get(RTA_PREFSRC), to.family)
+  return {
+    link: link.name,
+    isOnLink: nextHop.bits === to.bits && !found.has(RTA_VIA),
+    source: source && formatIp(source),
+  }
+}
+
+/** The routes without a gateway in all tables. Null if they cannot be read, or if there are more than 20,000 routes. */
+export function dumpDirectRoutes(): readonly DirectRoute[] | null {
+  const routes: DirectRoute[] = []
+  for (const family of ['ipv4', 'ipv6'] as const) {
+    const header = new Uint8Array(RTMSG_BYTES)
+    header[0] = FAMILY_NUMBERS[family]
+    header[TYPE_OFFSET] = RTN_UNICAST
+    const request = encodeRequest({ type: RTM_GETROUTE, isDump: true }, header)
+    const reply = loadNative().netlinkRequest(NETLINK_ROUTE, request)
+    if (typeof reply === 'number') return null
+    for (const { body } of splitMessages(reply)) routes.push(...decodeDirectRoute(body, family))
+  }
+  return routes
+}
+
+function decodeDirectRoute(body: Uint8Array, family: Family): readonly DirectRoute[] {
+  // A kernel without IPv6 answers a request for that family with the routes of all families.
+  if (FAMILIES.get(body[0]) !== family) return []
+  const attributes = decodeAttributes(body.subarray(RTMSG_BYTES))
+  const [first, index] = [ipOf(attributes.get(RTA_DST), family), readNumber(attributes.get(RTA_OIF))]
+  return first && index !== null ? [{ prefix: { family, first: first.bits, prefixBits: body[1] ?? 0 }, index }] : []
+}
+
+/**
+ * Sets `onLinkPrefixes` of the Ethernet links that are up. Tunnels are left alone: a VPN has routes without a gateway to
+ * networks that are far away. A link without a carrier keeps its routes, unless a network manager removes them.
+ */
+export function addOnLinkPrefixes(links: readonly Link[], routes: readonly DirectRoute[]): Link[] {
+  const byIndex = Map.groupBy(routes, ({ index }) => index)
+  return links.map((link) => {
+    if (!link.up || link.mac === null || link.noArp || !link.broadcast) return link
+    const families = new Set(link.addresses.map(({ address }) => parseIp(address)?.family))
+    const prefixes = (byIndex.get(link.index) ?? [])
+      .map(({ prefix }) => prefix)
+      // Network plugins add a route for each Pod to a link that has no address.
+      .filter((prefix) => families.has(prefix.family) && isNetworkOfLink(prefix))
+      .toSorted((a, b) => WIDTH[b.family] - b.prefixBits - (WIDTH[a.family] - a.prefixBits))
+    return { ...link, onLinkPrefixes: [...new Set(prefixes.map(formatCidr))].slice(0, MAX_PREFIXES_PER_LINK) }
+  })
+}
+
+/** Link-local and multicast prefixes exist on every link. */
+function isNetworkOfLink({ family, first, prefixBits }: Cidr): boolean {
+  if (prefixBits < MIN_PREFIX_BITS) return false
+  if (family === 'ipv6') return !isLinkLocal({ family, bits: first }) && first >> 120n !== 0xffn
+  return first >> 28n !== 0xen && !(first >> 16n === 0xa9fen && prefixBits === 16)
+}

@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Link } from '../../../lib/net.ts'
+import type { ForeignConnection } from '../../../lib/peer-sockets.ts'
+import { findConflict, type SessionEndpoints } from './session-conflict.ts'
+
+const ETHERNET = { mac: null, up: true, carrier: true, broadcast: true, noArp: false, mtu: 1500, multicast: true }
+const createLink = (index: number, name: string, fields: Partial<Link> = {}): Link => {
+  return { ...ETHERNET, index, name, hasMaster: false, master: null, linkLocal: null, addresses: [], ...fields }
+}
+const [ETH0, ETH1, RED, IN_RED] = [2, 3, 7, 8]
+const LINKS = [
+  createLink(ETH0, 'eth0'),
+  createLink(ETH1, 'eth1'),
+  createLink(RED, 'red', { isVrf: true }),
+  createLink(IN_RED, 'eth8', { hasMaster: true, master: RED }),
+]
+const OURS: SessionEndpoints = { source: '10.0.0.11', address: '10.0.0.1', port: 179, scope: null, vrf: null }
+const LINK_LOCAL = { source: 'fe80::11', address: 'fe80::1', scope: 'eth0' }
+
+type Case = Readonly<{
+  title: string
+  ours?: Partial<SessionEndpoints>
+  /** The local and the remote port. */
+  ports?: readonly [number, number]
+  theirs?: Partial<ForeignConnection>
+  isConflict: boolean
+}>
+
+const CASES: readonly Case[] = [
+  { title: 'the daemon has dialled the peer', isConflict: true },
+  { title: 'the peer has dialled the daemon', ports: [179, 40_000], isConflict: true },
+  { title: 'both dial port 2000 of the peer', ours: { port: 2000 }, ports: [40_000, 2000], isConflict: true },
+  { title: 'the daemon dials another BGP instance at that address', ours: { port: 2000 }, isConflict: false },
+  { title: 'the daemon listens on port 1790', ports: [1790, 40_000], isConflict: true },
+  { title: 'the daemon listens on any port, with CS6', ports: [2345, 40_000], theirs: { dscp: 48 }, isConflict: true },
+  { title: 'an LDP session', ports: [646, 40_000], theirs: { dscp: 48 }, isConflict: false },
+  { title: 'a proxy on the router has dialled the API server', ports: [6443, 40_000], isConflict: false },
+  { title: 'an SSH connection to the router', ports: [40_000, 22], isConflict: false },
+  { title: 'another source address', theirs: { local: { address: '10.0.0.12', port: 179 } }, isConflict: false },
+  { title: 'another router', theirs: { remote: { address: '10.0.0.2', port: 179 } }, isConflict: false },
+  { title: 'a socket that is bound to an interface', theirs: { deviceIndex: ETH1 }, isConflict: true },
+  { title: 'only the daemon is in a VRF', theirs: { deviceIndex: RED }, isConflict: false },
+  { title: 'only the daemon is on an interface of a VRF', theirs: { deviceIndex: IN_RED }, isConflict: false },
+  { title: 'only we are in a VRF', ours: { vrf: 'red' }, isConflict: false },
+  { title: 'both are in one VRF', ours: { vrf: 'red' }, theirs: { deviceIndex: RED }, isConflict: true },
+  { title: 'an interface of our VRF', ours: { vrf: 'red' }, theirs: { deviceIndex: IN_RED }, isConflict: true },
+  { title: 'link-local on our interface', ours: LINK_LOCAL, theirs: { deviceIndex: ETH0 }, isConflict: true },
+  { title: 'link-local on another interface', ours: LINK_LOCAL, theirs: { deviceIndex: ETH1 }, isConflict: false },
+]
+
+for (const { title, ours: fields, ports: [localPort, remotePort] = [40_000, 179], theirs, isConflict } of CASES) {
+  test(`findConflict ${isConflict ? 'reports' : 'ignores'}: ${title}`, () => {
+    const ours = { ...OURS, ...fields }
+    const local = { address: ours.source ?? '', port: localPort }
+    const connection = {
+      local,
+      remote: { address: ours.address, port: remotePort },
+      deviceIndex: 0,
+      dscp: 0,
+      ...theirs,
+    }
+    assert.equal(findConflict(ours, [connection], LINKS), isConflict ? connection : null)
+  })
+}

@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Reads the routing table and the TCP connections of a real kernel. Run by kernel-tables.test.ts, in a namespace. */
+import assert from 'node:assert/strict'
+import { execFileSync, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { connect } from 'node:net'
+import { after, test } from 'node:test'
+import { until } from '../../lab/wait.ts'
+import { type Ip, parseIp } from '../../src/lib/ip.ts'
+import { networksOf } from '../../src/lib/net.ts'
+import { onLink } from '../../src/lib/on-link.ts'
+import { formatCidr } from '../../src/lib/prefix.ts'
+import { openLinks } from '../../src/os/links.ts'
+import { listForeignConnections } from '../../src/os/tcp-connections.ts'
+
+const parse = (text: string): Ip => parseIp(text) ?? assert.fail(text)
+const runIp = (...commands: readonly string[]) => execFileSync('ip', ['-batch', '-'], { input: commands.join('\n') })
+
+runIp(
+  'link set lo up',
+  'link add lan type veth peer name far',
+  'link set lan up',
+  'link set far up',
+  'link add vpn type veth peer name vpn-far',
+  'link set vpn arp off up',
+  'address add 10.0.0.11/32 dev lan',
+  'address add 10.5.0.11/24 dev lan noprefixroute',
+  'address add 2001:db8::11/128 dev lan nodad',
+  'address add 10.9.0.11/32 dev vpn',
+  'route add 10.0.0.0/24 dev lan',
+  'route add 2001:db8::/64 dev lan',
+  'route add 169.254.0.0/16 dev lan',
+  'route add default via 10.0.0.1',
+  'route add 10.0.0.7 via 10.0.0.1',
+  'route add 10.1.0.1 via 10.1.0.1 dev lan onlink',
+  'route add 10.2.0.0/24 via inet6 fe80::1 dev lan',
+  'route add 10.8.0.0/24 dev vpn',
+  'route add 10.244.0.5 dev far',
+  'route add 10.3.0.0/24 dev lan table 100',
+  'rule add from 10.5.0.11 table 100',
+)
+const links = openLinks()
+after(() => links.close())
+
+const ROUTES = [
+  { title: 'an on-link route beside a /32', to: '10.0.0.1', expected: 'lan on-link from 10.0.0.11' },
+  { title: 'an on-link route beside a /128', to: '2001:db8::1', expected: 'lan on-link from 2001:db8::11' },
+  { title: 'a more specific route through a gateway', to: '10.0.0.7', expected: 'lan routed from 10.0.0.11' },
+  { title: 'the prefix of an address without its route', to: '10.5.0.1', expected: 'lan routed from 10.0.0.11' },
+  { title: 'a destination that is its own gateway', to: '10.1.0.1', expected: 'lan on-link from 10.0.0.11' },
+  { title: 'an IPv6 gateway for IPv4', to: '10.2.0.1', expected: 'lan routed from 10.0.0.11' },
+  { title: 'a tunnel', to: '10.8.0.1', expected: 'vpn on-link from 10.9.0.11' },
+  { title: 'a policy rule for the source', to: '10.3.0.1', from: '10.5.0.11', expected: 'lan on-link from 10.5.0.11' },
+  { title: 'no route', to: '2001:db8:9::1', expected: null },
+]
+for (const { title, to, from, expected } of ROUTES) {
+  test(`lookUpRoute: ${title}`, () => {
+    const route = links.lookUpRoute({ to: parse(to), from: from ? parse(from) : null, device: null })
+    assert.equal(route && `${route.link} ${route.isOnLink ? 'on-link' : 'routed'} from ${route.source}`, expected)
+  })
+}
+
+test('networksOf has the on-link routes, except those of tunnels, Pods and link-local prefixes', () => {
+  const networks = networksOf(links.list().filter(({ name }) => name !== 'lo')).map(formatCidr)
+  assert.deepEqual(networks.toSorted(), ['10.0.0.0/24', '10.3.0.0/24', '10.5.0.0/24', '2001:db8::/64'])
+})
+
+test('onLink follows the routes, not the prefixes of the addresses', async () => {
+  const findLink = (text: string) => onLink(parse(text), links.list())?.link.name
+  assert.deepEqual(['10.0.0.1', '2001:db8::1', '10.5.0.1'].map(findLink), ['lan', 'lan', undefined])
+  runIp('route add 10.5.0.0/24 dev lan')
+  await until(
+    async () => findLink('10.5.0.1'),
+    () => 'the new route is not seen',
+    10_000,
+  )
+  runIp('route del 10.5.0.0/24 dev lan')
+  await until(
+    async () => (findLink('10.5.0.1') ? undefined : true),
+    () => 'the deleted route is still used',
+    10_000,
+  )
+})
+
+test('listForeignConnections finds IPv4-mapped sockets, and neither end of our own connection', async (context) => {
+  const script =
+    "require('node:net').createServer(() => console.log('accepted')).listen(179, '::', () => console.log())"
+  const daemon = spawn(process.execPath, ['-e', script], { stdio: ['ignore', 'pipe', 'inherit'] })
+  context.after(() => daemon.kill())
+  await once(daemon.stdout, 'data')
+  const list = (...remotes: readonly string[]) =>
+    listForeignConnections(remotes.map(parse)).map(
+      ({ local, remote }) => `${local.address}:${local.port} ${remote.address}`,
+    )
+  assert.deepEqual(list('127.0.0.1'), [], 'a listener is no connection')
+  for (const localAddress of ['127.0.0.1', '127.0.0.2']) {
+    const socket = connect({ host: '127.0.0.1', port: 179, localAddress }).on('error', () => {})
+    context.after(() => socket.destroy())
+    await once(daemon.stdout, 'data')
+  }
+  assert.deepEqual(list('127.0.0.1'), [])
+  for (const remotes of [['127.0.0.2'], ['127.0.0.2', '::5', '127.0.0.9'], ['::5', '127.0.0.9', '127.0.0.2']])
+    assert.deepEqual(list(...remotes), ['127.0.0.1:179 127.0.0.2'])
+  assert.deepEqual(list('127.0.0.9', '::5'), [])
+})
