@@ -42,6 +42,12 @@ runIp(
 const links = openLinks()
 after(() => links.close())
 
+const findLink = (text: string) => onLink(parse(text), links.list())?.link.name
+const list = (...remotes: readonly string[]) =>
+  listForeignConnections(remotes.map(parse)).map(
+    ({ local, remote }) => `${local.address}:${local.port} ${remote.address}`,
+  )
+
 const ROUTES = [
   { title: 'an on-link route beside a /32', to: '10.0.0.1', expected: 'lan on-link from 10.0.0.11' },
   { title: 'an on-link route beside a /128', to: '2001:db8::1', expected: 'lan on-link from 2001:db8::11' },
@@ -66,7 +72,6 @@ test('networksOf has the on-link routes, except those of tunnels, Pods and link-
 })
 
 test('onLink follows the routes, not the prefixes of the addresses', async () => {
-  const findLink = (text: string) => onLink(parse(text), links.list())?.link.name
   assert.deepEqual(['10.0.0.1', '2001:db8::1', '10.5.0.1'].map(findLink), ['lan', 'lan', undefined])
   runIp('route add 10.5.0.0/24 dev lan')
   await until(
@@ -88,10 +93,6 @@ test('listForeignConnections finds IPv4-mapped sockets, and neither end of our o
   const daemon = spawn(process.execPath, ['-e', script], { stdio: ['ignore', 'pipe', 'inherit'] })
   context.after(() => daemon.kill())
   await once(daemon.stdout, 'data')
-  const list = (...remotes: readonly string[]) =>
-    listForeignConnections(remotes.map(parse)).map(
-      ({ local, remote }) => `${local.address}:${local.port} ${remote.address}`,
-    )
   assert.deepEqual(list('127.0.0.1'), [], 'a listener is no connection')
   for (const localAddress of ['127.0.0.1', '127.0.0.2']) {
     const socket = connect({ host: '127.0.0.1', port: 179, localAddress }).on('error', () => {})

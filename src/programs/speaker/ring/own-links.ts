@@ -3,7 +3,7 @@
 import type { Responder } from '../../../l2/responder.ts'
 import { isPlugged } from '../../../l2/scan.ts'
 import { protocolOf } from '../../../lib/neighbors.ts'
-import { type Link, type LinkAddress, networksOf } from '../../../lib/net.ts'
+import { type Link, networksOf } from '../../../lib/net.ts'
 import type { Cidr } from '../../../lib/prefix.ts'
 import type { Model } from '../../../model/model.ts'
 import { isInNetwork, type Pool } from '../../../model/pool.ts'
@@ -31,9 +31,9 @@ export function ownLinks(
   // Clients in a network only reach the node if it answers the protocol of that network on the link.
   const networks = networksOf(
     links.filter(isPlugged).map((link) => {
-      const isAnswered = ({ address }: LinkAddress) =>
-        responder.findUnusable(protocolOf(address), [link.name]).length === 0
-      return { ...link, addresses: link.addresses.filter(isAnswered) }
+      const isAnswered = (address: string) => responder.findUnusable(protocolOf(address), [link.name]).length === 0
+      const addresses = link.addresses.filter(({ address }) => isAnswered(address))
+      return { ...link, addresses, onLinkPrefixes: link.onLinkPrefixes?.filter(isAnswered) ?? [] }
     }),
   )
   const hasPool = (network: Cidr) => pools.some((pool) => isInNetwork(pool, network))

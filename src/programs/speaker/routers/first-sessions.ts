@@ -18,10 +18,13 @@ export function firstSessionsLack(
   sinceMs: number,
 ): string | null {
   if (sinceMs >= PATIENCE_MS) return null
-  // During a migration, MetalLB's FRR has the session until the controller removes it from this node.
-  const isExpected = ({ withheld }: Pick<PeerView, 'withheld'>) => !withheld || withheld.reason === 'bgpSessionConflict'
   const missing = [...peers].filter((peer) => isExpected(peer) && peer.session.counters.ups === 0)
   return missing.length === 0 ? null : `waits for the first session with ${list(missing.map(({ name }) => name))}`
+}
+
+/** A conflict counts: during a migration, MetalLB's FRR has the session until the controller removes it from this node. */
+function isExpected({ withheld }: Pick<PeerView, 'withheld'>): boolean {
+  return withheld === null || withheld.reason === 'bgpSessionConflict'
 }
 
 /** Whether this node has BGP peers, and a session with none of them, so that it announces no routes. */
