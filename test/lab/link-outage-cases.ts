@@ -1,0 +1,175 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * node-1 loses its carrier while a client keeps opening and using connections, on Layer 2 and BGP. Only connections that
+ * began on node-1 may break. Run by link-outage.long.test.ts; the argument is the number of outages of each length.
+ */
+import assert from 'node:assert/strict'
+import { connect, type Socket } from 'node:net'
+import { after, test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { eventually, NODES, nft } from './connections-scene.ts'
+import {
+  countNextHops,
+  forgetOpenedPorts,
+  listLogEvents,
+  listOpenedPorts,
+  OWN_ADDRESSES,
+  readLog,
+  SERVICE_ADDRESSES,
+  setSwitchPort,
+  startCluster,
+  stopCluster,
+  writeManifests,
+} from './link-outage-cluster.ts'
+
+const COUNT = Number(process.argv[2] ?? 1)
+const TICK_MS = 100
+/** Covers the time in which a node that has returned used to reset connections. */
+const AFTER_RETURN_MS = 2500
+
+type Connection = { address: string; port: number; socket: Socket; echoedAtMs: number; error: string | null }
+
+/** Each connection has a port of its own, by which the nodes record it. */
+let nextPort = 10_000
+
+/** In each tick, opens one connection to each address, and sends a byte on each one that has had its last echo. */
+class Client {
+  readonly connections: Connection[] = []
+  readonly #idle = new Set<Socket>()
+  readonly #opener = setInterval(() => this.#openConnections(), TICK_MS)
+  readonly #sender = setInterval(() => {
+    for (const socket of this.#idle) socket.write('?')
+    this.#idle.clear()
+  }, TICK_MS)
+
+  stopOpening(): void {
+    clearInterval(this.#opener)
+  }
+
+  close(): void {
+    this.stopOpening()
+    clearInterval(this.#sender)
+    for (const { socket } of this.connections) socket.destroy()
+  }
+
+  #openConnections(): void {
+    for (const address of SERVICE_ADDRESSES) {
+      const port = nextPort++
+      const socket = connect({ host: address, port: 80, localPort: port, noDelay: true })
+      const connection: Connection = { address, port, socket, echoedAtMs: 0, error: null }
+      socket.on('error', ({ message }) => (connection.error = message))
+      socket.on('data', () => {
+        connection.echoedAtMs = performance.now()
+        this.#idle.add(socket)
+      })
+      socket.write('?')
+      this.connections.push(connection)
+    }
+  }
+}
+
+type Outcome = Readonly<{ elsewhere: readonly Connection[]; throughNode: readonly Connection[] }>
+
+/** Runs `outage` under traffic, and returns the established connections once each has echoed again or has broken. */
+async function runUnderTraffic(outage: () => Promise<void>): Promise<Outcome> {
+  await forgetOpenedPorts(1)
+  const client = new Client()
+  try {
+    await sleep(1000)
+    await outage()
+    await sleep(AFTER_RETURN_MS)
+    client.stopOpening()
+    const endMs = performance.now()
+    const established = client.connections.filter(({ echoedAtMs }) => echoedAtMs > 0)
+    const ports = await listOpenedPorts(1)
+    const elsewhere = established.filter(({ port }) => !ports.has(port))
+    const isDecided = ({ echoedAtMs, error }: Connection) => error !== null || echoedAtMs > endMs
+    await eventually('each connection of another node has echoed or broken', () => elsewhere.every(isDecided))
+    return { elsewhere, throughNode: established.filter(({ port }) => ports.has(port)) }
+  } finally {
+    client.close()
+  }
+}
+
+async function pullCable(outageMs: number): Promise<void> {
+  await setSwitchPort(1, 'down')
+  await sleep(outageMs)
+  await setSwitchPort(1, 'up')
+}
+
+const waitForNextHops = (count: number) =>
+  eventually(`the router has ${count} next hops`, async () => (await countNextHops()) === count)
+
+function listBroken(connections: readonly Connection[]): string[] {
+  return connections.flatMap(({ address, port, error }) => (error === null ? [] : `${address} from ${port}: ${error}`))
+}
+
+after(stopCluster)
+await startCluster()
+
+for (const outageMs of [1000, 10_000]) {
+  test(`a link outage of ${outageMs / 1000} s breaks no connection that began on another node`, async (t) => {
+    const [elsewhere, throughNode]: [Connection[], Connection[]] = [[], []]
+    const logStart = listLogEvents(1).length
+    for (let round = 0; round < COUNT; round++) {
+      const outcome = await runUnderTraffic(async () => {
+        await pullCable(outageMs)
+        await waitForNextHops(NODES.length)
+      })
+      for (const address of SERVICE_ADDRESSES) {
+        assert.ok(
+          outcome.elsewhere.some((one) => one.address === address),
+          `no other node served ${address}`,
+        )
+      }
+      for (const address of OWN_ADDRESSES) {
+        const last = outcome.throughNode.findLast((one) => one.address === address)?.port ?? 0
+        assert.ok(
+          !outcome.elsewhere.some((one) => one.address === address && one.port > last),
+          `${address} did not return`,
+        )
+      }
+      elsewhere.push(...outcome.elsewhere)
+      throughNode.push(...outcome.throughNode)
+    }
+    const [others, own] = [elsewhere, throughNode].map((some) => `${listBroken(some).length} of ${some.length}`)
+    t.diagnostic(
+      `${COUNT} outages of ${outageMs / 1000} s broke ${others} connections of other nodes, and ${own} of node-1`,
+    )
+    assert.deepEqual(listBroken(elsewhere), [], readLog(1))
+    // The other nodes keep node-1 as a forwarding target through a short flap.
+    if (outageMs === 1000) assert.deepEqual(listBroken(throughNode), [])
+    assert.equal(
+      listLogEvents(1)
+        .slice(logStart)
+        .filter((event) => event === 'rejoined').length,
+      COUNT,
+    )
+  })
+}
+
+test('a node that cannot rejoin yet gives a new BGP session no route, and answers no ARP request', async () => {
+  const sessionsBefore = listLogEvents(1).filter((event) => event === 'sessionUp').length
+  await setSwitchPort(1, 'down')
+  const drop = 'meta l4proto { tcp, udp } th dport { 7946, 7947 } drop'
+  const chains = ['input', 'output'].map((hook) => `chain ${hook} { type filter hook ${hook} priority 0; ${drop}; }`)
+  await nft('node-1', `table inet blocked {\n${chains.join('\n')}\n}`)
+  await waitForNextHops(NODES.length - 1)
+  const { throughNode } = await runUnderTraffic(async () => {
+    await setSwitchPort(1, 'up')
+    const isUp = () => listLogEvents(1).filter((event) => event === 'sessionUp').length > sessionsBefore
+    await eventually('the BGP session is established again', isUp)
+  })
+  assert.deepEqual([throughNode.length, await countNextHops()], [0, NODES.length - 1], readLog(1))
+  await nft('node-1', 'delete table inet blocked')
+  await waitForNextHops(NODES.length)
+})
+
+test('a drained node announces nothing during or after a link outage', async () => {
+  writeManifests({ drainedNode: 1 })
+  await eventually('node-1 is drained', () => readLog(1).includes('and announces nothing'))
+  const logStart = listLogEvents(1).length
+  const { elsewhere, throughNode } = await runUnderTraffic(() => pullCable(2000))
+  assert.deepEqual([listBroken(elsewhere), throughNode.length], [[], 0])
+  assert.ok(!listLogEvents(1).slice(logStart).includes('serviceAnnounced'), readLog(1))
+})

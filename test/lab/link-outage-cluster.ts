@@ -1,0 +1,175 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Four speakers with connection forwarding and a BIRD router, on the network of connections-scene.ts. The router reaches
+ * the Layer 2 addresses by ARP and NDP, and spreads the BGP address by ECMP. Each node serves from its own Pod.
+ */
+import { mkdirSync, renameSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { run } from '../../lab/command.ts'
+import { Program } from '../../lab/program.ts'
+import { sandboxDirectory } from '../../lab/sandbox.ts'
+import { rankingOf } from '../../src/plan/election.ts'
+import { ADDRESSES, buildScene, eventually, inside, leave, listed, NODES, nft } from './connections-scene.ts'
+
+const DIRECTORY = sandboxDirectory() ?? ''
+const MANIFESTS = join(DIRECTORY, 'manifests')
+const NAMES = NODES.map((node) => `node-${node}`)
+const START_TIMEOUT_MS = 60_000
+
+/** The first address with this prefix for which the election chooses `owner`. */
+function findAddress(prefix: string, owner: string): string {
+  const candidates = Array.from({ length: 100 }, (_, at) => `${prefix}${100 + at}`)
+  return candidates.find((ip) => rankingOf({ candidates: NAMES, ads: [], ip })[0] === owner) ?? ''
+}
+
+/** The addresses for which node-1 answers on Layer 2. */
+export const OWN_ADDRESSES = [findAddress('10.0.0.', 'node-1'), findAddress('fd00::', 'node-1')]
+const L2_ADDRESSES = [...OWN_ADDRESSES, findAddress('10.0.0.', 'node-2')]
+const [BGP_ADDRESS] = ADDRESSES
+export const SERVICE_ADDRESSES = [...L2_ADDRESSES, BGP_ADDRESS]
+
+const programs = new Map<string, Program>()
+
+function startProgram(name: string, command: readonly string[]): Program {
+  const program = new Program({ name, command }, DIRECTORY)
+  programs.set(name, program)
+  return program
+}
+
+function buildMetallbObject(kind: string, name: string, spec: object): object {
+  const apiVersion = `metallb.io/${kind === 'BGPPeer' ? 'v1beta2' : 'v1beta1'}`
+  return { apiVersion, kind, metadata: { name, namespace: 'metallb-system' }, spec }
+}
+
+function buildService(ip: string, at: number): object[] {
+  const metadata = { name: `echo-${at}`, namespace: 'default' }
+  const spec = { type: 'LoadBalancer', externalTrafficPolicy: 'Local', ports: [{ protocol: 'TCP', port: 80 }] }
+  const isIpv6 = ip.includes(':')
+  const endpoints = NODES.map((node) => ({
+    addresses: [isIpv6 ? `fd02:${node}::2` : `10.244.${node}.2`],
+    nodeName: `node-${node}`,
+  }))
+  return [
+    { apiVersion: 'v1', kind: 'Service', metadata, spec, status: { loadBalancer: { ingress: [{ ip }] } } },
+    {
+      apiVersion: 'discovery.k8s.io/v1',
+      kind: 'EndpointSlice',
+      metadata: { ...metadata, labels: { 'kubernetes.io/service-name': metadata.name } },
+      addressType: isIpv6 ? 'IPv6' : 'IPv4',
+      endpoints,
+    },
+  ]
+}
+
+/** Writes the objects that all speakers read. */
+export function writeManifests({ drainedNode }: Readonly<{ drainedNode?: number }> = {}): void {
+  const nodes = NODES.map((node) => ({
+    apiVersion: 'v1',
+    kind: 'Node',
+    metadata: { name: `node-${node}`, annotations: node === drainedNode ? { 'metallb.io/drain': 'test' } : {} },
+    status: { addresses: [`10.0.0.${node}`, `fd00::${node}`].map((address) => ({ type: 'InternalIP', address })) },
+  }))
+  const items = [
+    ...nodes,
+    buildMetallbObject('IPAddressPool', 'lan', { addresses: ['10.0.0.100-10.0.0.199', 'fd00::100-fd00::199'] }),
+    buildMetallbObject('IPAddressPool', 'routed', { addresses: [`${BGP_ADDRESS}/32`] }),
+    buildMetallbObject('L2Advertisement', 'lan', { ipAddressPools: ['lan'] }),
+    buildMetallbObject('BGPAdvertisement', 'routed', { ipAddressPools: ['routed'] }),
+    // The session survives an outage of 1 s, and expires early in one of 10 s.
+    buildMetallbObject('BGPPeer', 'router', {
+      myASN: 64_512,
+      peerASN: 64_513,
+      peerAddress: '10.0.0.254',
+      holdTime: '6s',
+    }),
+    ...SERVICE_ADDRESSES.flatMap((ip, at) => buildService(ip, at)),
+  ]
+  const draft = join(DIRECTORY, 'objects.json')
+  writeFileSync(draft, JSON.stringify({ apiVersion: 'v1', kind: 'List', items }))
+  renameSync(draft, join(MANIFESTS, 'objects.json'))
+}
+
+async function startRouter(): Promise<void> {
+  // Hash policy 1 would use the hash of the sender's socket, which crosses a veth and changes with each retransmission.
+  const hashing = ['net.ipv4.fib_multipath_hash_fields=0x37', 'net.ipv4.fib_multipath_hash_policy=3']
+  await run(inside('router', 'sysctl', '-w', ...hashing))
+  const sessions = NODES.map(
+    (node) => `protocol bgp node${node} { local 10.0.0.254 as 64513; neighbor 10.0.0.${node} as 64512; passive;
+      error wait time 1, 2; ipv4 { import all; export none; }; }`,
+  )
+  const kernel = 'protocol kernel { merge paths on; ipv4 { export all; }; }'
+  const file = join(DIRECTORY, 'bird.conf')
+  writeFileSync(file, ['log stderr all; router id 10.0.0.254; protocol device {}', kernel, ...sessions].join('\n'))
+  startProgram('bird', inside('router', 'bird', '-f', '-c', file, '-s', join(DIRECTORY, 'bird.sock')))
+}
+
+/** Leads the Layer 2 addresses to the node's Pod, and records the client port of each connection that begins here. */
+function buildNodeRules(node: number): string {
+  return `table inet outage {
+    set opened { type inet_service; flags dynamic; }
+    chain record { type filter hook prerouting priority -400; tcp dport 80 tcp flags syn add @opened { tcp sport }; }
+    chain services {
+      type nat hook prerouting priority -100
+      ip daddr 10.0.0.100-10.0.0.199 tcp dport 80 dnat ip to 10.244.${node}.2
+      ip6 daddr fd00::100-fd00::199 tcp dport 80 dnat ip6 to fd02:${node}::2
+    }
+  }`
+}
+
+/** Resolves when all speakers announce, and the router has a next hop for each. */
+export async function startCluster(): Promise<void> {
+  const writers = await buildScene()
+  mkdirSync(MANIFESTS)
+  writeManifests()
+  await startRouter()
+  const starts = writers.map(async (writer, at) => {
+    const { host, socketPath } = writer
+    await Promise.all([nft(host, buildNodeRules(at + 1)), writer.restart()])
+    const flags = [
+      `--manifests=${MANIFESTS}`,
+      `--node-name=${host}`,
+      `--run-dir=${join(DIRECTORY, `run-${host}`)}`,
+      `--ml-bindaddr=10.0.0.${at + 1}`,
+      '--connections=find',
+      `--connections-socket=${socketPath}`,
+    ]
+    const command = inside(host, join(import.meta.dirname, '../../bin/metallb'), 'speaker', ...flags)
+    await startProgram(`speaker-${at + 1}`, command).said('"msg":"ready"', START_TIMEOUT_MS)
+  })
+  await Promise.all(starts)
+  await eventually('the router has all next hops', async () => (await countNextHops()) === NODES.length)
+}
+
+export function stopCluster(): void {
+  for (const program of programs.values()) program.signal('SIGKILL')
+  leave()
+}
+
+/** The `event` fields of a speaker's log, in order. */
+export function listLogEvents(node: number): string[] {
+  return readLog(node).match(/(?<="event":")\w+/g) ?? []
+}
+
+export function readLog(node: number): string {
+  return programs.get(`speaker-${node}`)?.log ?? ''
+}
+
+export async function countNextHops(): Promise<number> {
+  return (await run(['ip', '-n', 'router', 'route', 'show', BGP_ADDRESS])).match(/via/g)?.length ?? 0
+}
+
+/** Sets the switch port of a node down or up, which takes the node's carrier away or returns it. */
+export async function setSwitchPort(node: number, state: 'up' | 'down'): Promise<void> {
+  await run(['ip', '-n', 'router', 'link', 'set', `port${node}0`, state])
+}
+
+/** The client ports of the connections whose SYN has reached the node since `forgetOpenedPorts`. */
+export async function listOpenedPorts(node: number): Promise<ReadonlySet<number>> {
+  const [, elements = ''] =
+    /elements = \{([^}]*)/.exec(await listed(`node-${node}`, 'set', 'inet', 'outage', 'opened')) ?? []
+  return new Set(elements.match(/\d+/g)?.map(Number))
+}
+
+export async function forgetOpenedPorts(node: number): Promise<void> {
+  await nft(`node-${node}`, 'flush set inet outage opened')
+}

@@ -1,0 +1,236 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The link that carries a node's memberlist loses its carrier and gets it back, in simulated time. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { BROADCAST_MAC, encode } from '../../src/l2/arp.ts'
+import { parseIp } from '../../src/lib/ip.ts'
+import { supervise } from '../../src/lib/supervise.ts'
+import type { SpeakerNode } from '../sim/speaker-node.ts'
+import { type LinkSketch, linkOf, SpeakerCluster, serviceObjects } from '../sim/speaker-node-cluster.ts'
+
+const THREE_NODES = { nodes: 3, services: 12 }
+const CLIENT_LINK = { name: 'eth1', addresses: [{ address: '10.20.255.1', prefixBits: 16 }] }
+/** eth0 carries the memberlist, and eth1 is in the network of the pool. */
+const TWO_NICS = ['eth0', CLIENT_LINK]
+const UNPLUGGED = { name: 'eth0', carrier: false }
+
+function unplug(cluster: SpeakerCluster, node: SpeakerNode, links: readonly LinkSketch[] = [UNPLUGGED]): void {
+  cluster.cutOff(node)
+  cluster.plug(node, links)
+}
+
+function replug(cluster: SpeakerCluster, node: SpeakerNode, links: readonly LinkSketch[] = ['eth0']): void {
+  cluster.network.heal()
+  cluster.plug(node, links)
+}
+
+/** The addresses that the node announces on Layer 2, whether it has a carrier or not. */
+function listClaims(node: SpeakerNode): string[] {
+  return [...node.speaker.view.decisions('layer2')].flatMap(([, { ips }]) => ips)
+}
+
+function countEvents({ log }: SpeakerNode, event: string): number {
+  return log.filter((line) => line.event === event).length
+}
+
+const OUTAGES = [
+  { title: 'for 0.35 s', outageMs: 350, down: UNPLUGGED },
+  { title: 'for 1 s', outageMs: 1000, down: UNPLUGGED },
+  { title: 'for 10 s', outageMs: 10_000, down: UNPLUGGED },
+  { title: 'for 100 s', outageMs: 100_000, down: UNPLUGGED },
+  { title: 'and loses its address for 10 s', outageMs: 10_000, down: { ...UNPLUGGED, addresses: [] } },
+]
+for (const { title, outageMs, down } of OUTAGES) {
+  test(`a node that has no carrier ${title} keeps its peers, and takes back only its own addresses`, async () => {
+    const cluster = await SpeakerCluster.of(THREE_NODES)
+    const node = cluster.node(0)
+    const own = cluster.ownedBy(node)
+    unplug(cluster, node, [down])
+    await cluster.advance(outageMs)
+    assert.deepEqual(
+      [listClaims(node), node.membership.ring.others().map(({ state }) => state)],
+      [[], ['alive', 'alive']],
+    )
+    replug(cluster, node)
+    const claimsForeign = () => listClaims(node).some((ip) => !own.includes(ip))
+    assert.equal(await cluster.until(claimsForeign, 500), false)
+    assert.deepEqual([cluster.ownedBy(node), cluster.notOwnedOnce()], [own, []])
+    assert.equal(await cluster.until(claimsForeign, 15_000), false)
+    assert.deepEqual([countEvents(node, 'speakerLost'), cluster.notOwnedOnce()], [0, []])
+  })
+}
+
+test('a node whose kernel reports the lost carrier late revokes the deaths of its peers', async () => {
+  const cluster = await SpeakerCluster.of(THREE_NODES)
+  const node = cluster.node(0)
+  const own = cluster.ownedBy(node)
+  cluster.cutOff(node)
+  await cluster.advance(900)
+  assert.ok(node.membership.ring.isAlone)
+  cluster.plug(node, [UNPLUGGED])
+  await cluster.advance(100)
+  assert.deepEqual([listClaims(node), node.membership.ring.others().length], [[], 2])
+  replug(cluster, node)
+  assert.equal(await cluster.until(() => listClaims(node).some((ip) => !own.includes(ip)), 15_000), false)
+  assert.deepEqual([cluster.ownedBy(node), cluster.notOwnedOnce()], [own, []])
+})
+
+test('a node announces nothing while its switch port has a carrier but does not forward yet', async () => {
+  const cluster = await SpeakerCluster.of(THREE_NODES)
+  const node = cluster.node(0)
+  const own = cluster.ownedBy(node)
+  unplug(cluster, node)
+  await cluster.advance(2000)
+  cluster.plug(node, ['eth0'])
+  assert.equal(await cluster.until(() => listClaims(node).length > 0, 8000), false)
+  cluster.network.heal()
+  await cluster.advance(500)
+  assert.deepEqual([cluster.ownedBy(node), cluster.notOwnedOnce()], [own, []])
+})
+
+const DRAINS = [
+  { title: 'that was drained before the outage', isDrainedBefore: true, blockedMs: 0 },
+  { title: 'that is drained during the outage', isDrainedBefore: false, blockedMs: 0 },
+  { title: 'that reaches no peer for 30 s after the outage', isDrainedBefore: true, blockedMs: 30_000 },
+]
+for (const { title, isDrainedBefore, blockedMs } of DRAINS) {
+  test(`a node ${title} stays drained`, async () => {
+    const cluster = await SpeakerCluster.of(THREE_NODES)
+    const node = cluster.node(0)
+    cluster.drain(0, isDrainedBefore)
+    await cluster.advance(4000)
+    unplug(cluster, node)
+    await cluster.advance(10)
+    const announces = () => listClaims(node).length > 0
+    assert.equal(await cluster.until(announces, 5000), false)
+    cluster.drain(0)
+    cluster.plug(node, ['eth0'])
+    assert.equal(await cluster.until(announces, blockedMs), false)
+    cluster.network.heal()
+    assert.equal(await cluster.until(announces, 10_000), false)
+    assert.deepEqual(cluster.notOwnedOnce(), [])
+  })
+}
+
+test('a speaker that starts without carrier announces only after it has joined', async () => {
+  const cluster = await SpeakerCluster.of(THREE_NODES)
+  const own = cluster.ownedBy(cluster.node(0))
+  cluster.crash(cluster.node(0))
+  const node = await cluster.add(0, { links: [UNPLUGGED] })
+  cluster.cutOff(node)
+  supervise('a start', node.speaker.start())
+  assert.equal(await cluster.until(() => listClaims(node).length > 0, 30_000), false)
+  replug(cluster, node)
+  assert.equal(await cluster.until(() => listClaims(node).some((ip) => !own.includes(ip)), 1000), false)
+  assert.deepEqual([cluster.ownedBy(node), cluster.notOwnedOnce()], [own, []])
+})
+
+test('the node of a single-node cluster announces as soon as its carrier returns', async () => {
+  const cluster = await SpeakerCluster.of({ nodes: 1 })
+  cluster.plug(cluster.node(0), [UNPLUGGED])
+  await cluster.advance(5000)
+  cluster.plug(cluster.node(0), ['eth0'])
+  await cluster.advance(1)
+  assert.deepEqual(cluster.ownedBy(cluster.node(0)), cluster.ips)
+})
+
+const SURVIVORS = [
+  { title: 'during its outage', diesBefore: false, isDrained: false },
+  { title: 'before its outage', diesBefore: true, isDrained: false },
+  { title: 'before its outage, although it is drained', diesBefore: true, isDrained: true },
+]
+for (const { title, diesBefore, isDrained } of SURVIVORS) {
+  test(`the last survivor announces everything 10 s after its carrier returns if its peers died ${title}`, async () => {
+    const cluster = await SpeakerCluster.of(THREE_NODES)
+    const node = cluster.node(0)
+    cluster.drain(0, isDrained)
+    if (!diesBefore) unplug(cluster, node)
+    for (const peer of cluster.nodes.slice(1)) cluster.crash(peer)
+    await cluster.advance(5000)
+    unplug(cluster, node)
+    await cluster.advance(5000)
+    replug(cluster, node)
+    await cluster.advance(10_050)
+    assert.deepEqual(cluster.ownedBy(node), cluster.ips)
+  })
+}
+
+test('a node that rejoins notices within 1.5 s that a peer died during its outage', async () => {
+  const cluster = await SpeakerCluster.of(THREE_NODES)
+  unplug(cluster, cluster.node(0))
+  cluster.crash(cluster.node(1))
+  await cluster.advance(5000)
+  replug(cluster, cluster.node(0))
+  await cluster.advance(1500)
+  assert.deepEqual(cluster.notOwnedOnce(), [])
+})
+
+test('with --l2-failback, a node waits after a link outage', async () => {
+  const cluster = await SpeakerCluster.of(THREE_NODES, { calm: { failback: 'manual' } })
+  const node = cluster.ownerOf(cluster.ips[0] ?? '')
+  unplug(cluster, node)
+  await cluster.advance(1000)
+  replug(cluster, node)
+  assert.equal(await cluster.until(() => listClaims(node).length > 0, 5000), false)
+  assert.deepEqual(cluster.notOwnedOnce(), [])
+})
+
+test('no address moves when the switch of the memberlist restarts and the clients use another NIC', async () => {
+  const cluster = await SpeakerCluster.of(THREE_NODES, { links: TWO_NICS })
+  const record = cluster.record(cluster.ips, 50)
+  for (const node of cluster.nodes) unplug(cluster, node, [UNPLUGGED, CLIENT_LINK])
+  await cluster.advance(20_000)
+  for (const node of cluster.nodes) replug(cluster, node, TWO_NICS)
+  await cluster.advance(5000)
+  assert.deepEqual([record.end().changes, cluster.said('speakerLost')], [0, 0])
+})
+
+test('with two NICs, a node without its memberlist link yields to the peers that take over', async () => {
+  const cluster = await SpeakerCluster.of(THREE_NODES, { links: TWO_NICS })
+  const node = cluster.node(0)
+  const own = cluster.ownedBy(node)
+  const localIp = '10.20.9.9'
+  for (const object of serviceObjects(localIp, {}, { node: 0, isLocal: true })) cluster.api.put(object)
+  unplug(cluster, node, [UNPLUGGED, CLIENT_LINK])
+  await cluster.advance(500)
+  const sendGratuitousArp = async (mac: string) => {
+    const ip = Number(parseIp(own[0] ?? '')?.bits)
+    const frame = { source: mac, senderMac: mac, senderIp: ip, targetMac: BROADCAST_MAC, targetIp: ip }
+    node.receive('eth1', encode({ operation: 'request', destination: BROADCAST_MAC, ...frame }))
+    await cluster.advance(1)
+  }
+  await sendGratuitousArp('02:00:00:00:ff:01')
+  assert.deepEqual(cluster.ownedBy(node), own, 'a host outside the cluster takes nothing away')
+  await sendGratuitousArp(linkOf(1, 'eth1', 1).mac ?? '')
+  assert.deepEqual([listClaims(node), cluster.notOwnedOnce()], [[localIp], []])
+  replug(cluster, node, TWO_NICS)
+  await cluster.advance(500)
+  assert.deepEqual([cluster.ownedBy(node), cluster.notOwnedOnce()], [own, []])
+})
+
+test('with two NICs, a node without its client link still detects a dead peer', async () => {
+  const cluster = await SpeakerCluster.of(THREE_NODES, { links: TWO_NICS })
+  cluster.plug(cluster.node(0), ['eth0', { ...CLIENT_LINK, carrier: false }])
+  cluster.crash(cluster.node(1))
+  await cluster.advance(500)
+  assert.deepEqual([countEvents(cluster.node(0), 'speakerLost'), cluster.ownedBy(cluster.node(2))], [1, cluster.ips])
+})
+
+test('a VLAN that loses its carrier together with the memberlist link waits for the rejoin, too', async () => {
+  const cluster = await SpeakerCluster.of({ ...THREE_NODES, interfaces: ['eth1'] }, { links: TWO_NICS })
+  const node = cluster.node(0)
+  unplug(cluster, node, [UNPLUGGED, { ...CLIENT_LINK, carrier: false }])
+  await cluster.advance(2000)
+  cluster.plug(node, TWO_NICS)
+  assert.equal(await cluster.until(() => listClaims(node).length > 0, 5000), false)
+})
+
+test('with a direct cable for the memberlist, the survivor takes over when Kubernetes has lost its peer', async () => {
+  const cluster = await SpeakerCluster.of({ nodes: 2 }, { links: TWO_NICS })
+  cluster.crash(cluster.node(1))
+  cluster.plug(cluster.node(0), [UNPLUGGED, CLIENT_LINK])
+  await cluster.advance(5000)
+  cluster.putOutOfService(1)
+  await cluster.advance(100)
+  assert.deepEqual([cluster.node(0).membership.ring.isAlone, cluster.ownedBy(cluster.node(0))], [true, cluster.ips])
+})
