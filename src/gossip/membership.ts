@@ -104,6 +104,18 @@ export class SwimMembership {
     return this.#die(member, this.#deathOf(member), nowMs)
   }
 
+  /**
+   * Makes the members that have died since `sinceMs` alive again. Their `alive` messages displace the queued `dead`
+   * messages. The incarnations stay, so a member that has seen such a death for itself ignores them.
+   */
+  revokeDeaths(sinceMs: number, nowMs: number): Effect[] {
+    const dead = this.members.all().filter((member) => member.state === 'dead' && member.sinceMs >= sinceMs)
+    return dead.flatMap((member) => {
+      this.#become(member, 'alive', member.incarnation, nowMs)
+      return [spread(aliveOf(member)), { type: 'report', member }]
+    })
+  }
+
   setMeta(meta: Uint8Array): Effect[] {
     this.members.self.meta = meta
     return this.#leaving ? [] : [this.#outdo(0)]

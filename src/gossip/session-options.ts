@@ -30,6 +30,8 @@ export type GossipOptions = Readonly<{
    * no packet.
    */
   isHidden?: boolean
+  /** While this returns true, no member is probed and no suspicion expires: this node's own link is down. */
+  isDetectionSuspended?: () => boolean
   /** Members that count as alive from the start, without telling others. */
   known?: readonly Omit<Member, 'state' | 'sinceMs'>[]
   /** Possible addresses of members: strangers cannot take their places. Their number limits the message size. */
@@ -88,6 +90,8 @@ export type Gossip = Readonly<{
   setMeta(meta: Uint8Array): void
   /** A faster check has found the member dead: accepts that and sends it at once. */
   declareDead(name: string): void
+  /** Takes the members that died within the last `withinMs` for alive again: this node's own link was at fault. */
+  revokeRecentDeaths(withinMs: number): void
   /** Exchanges all known states with up to three live members; false: none of them answered. */
   resync(): Promise<boolean>
   /** Tells all members that we leave. Resolves when that is sent, or after `timeoutMs`. We answer until `close`. */

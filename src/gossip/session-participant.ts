@@ -19,6 +19,7 @@ import { longestStream } from './stream.ts'
 
 /** How much news is applied in one go before other events get their turn. */
 const NEWS_PER_TURN = 256
+const SUSPICION_EXTENSION_MS = 1000
 const COMPLAIN_AGAIN_MS = 60_000
 /** A list of up to this length is repeated in any case: it fits into a few packets. */
 const MOST_REPEATED = 32
@@ -88,7 +89,8 @@ export class Participant {
     const { members, membership, awareness, sender, exchange } = this
     const timers = this.#timers
     const carryOut = (effects: readonly Effect[]): unknown => this.carryOut(effects)
-    const parts = { members, membership, awareness, sender, exchange, timers, clock, random, carryOut }
+    const isSuspended = (): boolean => options.isDetectionSuspended?.() ?? false
+    const parts = { members, membership, awareness, sender, exchange, timers, clock, random, carryOut, isSuspended }
     this.#probing = new Probing(parts, config)
   }
 
@@ -233,7 +235,14 @@ export class Participant {
   #armSuspicion(): void {
     const atMs = this.membership.nextDeadlineMs()
     if (atMs === undefined) return this.#timers.cancel('suspicion')
-    this.#timers.arm('suspicion', atMs, (nowMs) => this.carryOut(this.membership.expire(nowMs)))
+    this.#timers.arm('suspicion', atMs, this.#expireSuspicions)
+  }
+
+  /** A refutation cannot arrive while this node's link is down, so the suspects get more time. */
+  readonly #expireSuspicions = (nowMs: number): void => {
+    const isSuspended = this.#options.isDetectionSuspended?.()
+    if (isSuspended) this.membership.shift(SUSPICION_EXTENSION_MS)
+    this.carryOut(isSuspended ? [] : this.membership.expire(nowMs))
   }
 
   /** What expired while this process was stopped says nothing about others: they get their time again. */

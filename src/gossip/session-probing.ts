@@ -24,6 +24,8 @@ type Parts = Readonly<{
   clock: Clock
   random: Random
   carryOut: (effects: readonly Effect[]) => unknown
+  /** Whether this node's own link is down, so that a probe would say nothing about its target. */
+  isSuspended: () => boolean
 }>
 
 export class Probing {
@@ -165,6 +167,10 @@ export class Probing {
   }
 
   readonly #probe = (nowMs: number): void => {
+    if (this.#parts.isSuspended()) {
+      this.abandon(nowMs)
+      return this.#parts.timers.arm('probe', nowMs + this.#knobs.probeIntervalMs, this.#probe)
+    }
     for (const action of this.#prober.advance(nowMs)) this.#act(action, nowMs)
     this.#armProbe()
   }

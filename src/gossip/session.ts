@@ -108,6 +108,11 @@ class Session implements Gossip {
     this.#participant.carryOut(this.#participant.membership.declareDead(name, this.#nowMs()))
   }
 
+  revokeRecentDeaths(withinMs: number): void {
+    const nowMs = this.#nowMs()
+    this.#participant.carryOut(this.#participant.membership.revokeDeaths(nowMs - withinMs, nowMs))
+  }
+
   async resync(): Promise<boolean> {
     const { members, exchange } = this.#participant
     const peers = members.pick(RESYNC_WITH, this.#options.random, ({ state }) => state === 'alive')

@@ -69,7 +69,7 @@ export class Responder {
   #closed = false
   #againMs = Number.NEGATIVE_INFINITY
   #tellSuspended: (pausedMs: number) => void = () => {}
-  #tellConflict: (conflict: Conflict) => void = () => {}
+  readonly #conflictListeners: ((conflict: Conflict) => void)[] = []
 
   constructor(options: ResponderOptions) {
     const { reflex, links, clock, log } = options
@@ -84,7 +84,9 @@ export class Responder {
         else reflex.confirm()
         this.#tellSuspended(pausedMs)
       },
-      onConflict: ({ ip, mac, index }) => this.#tellConflict({ ip, mac, link: this.#nameOf(index) }),
+      onConflict: ({ ip, mac, index }) => {
+        for (const listener of this.#conflictListeners) listener({ ip, mac, link: this.#nameOf(index) })
+      },
     })
     this.#rescan()
     if (options.repeatMs) this.#repeat(new Rotation(this.#claims, options.repeatMs), options.repeatMs / REPEAT_PARTS)
@@ -102,7 +104,7 @@ export class Responder {
 
   /** Another station claims an address of ours. Called at most some ten times a second, however often it does so. */
   onConflict(listener: (conflict: Conflict) => void): void {
-    this.#tellConflict = listener
+    this.#conflictListeners.push(listener)
   }
 
   /** Returns those of the interfaces on which the protocol is not answered now; see `findUnusableInterfaces`. */

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+import type { Cidr } from '../lib/prefix.ts'
 import type { UnusableInterface } from '../lib/unusable-interface.ts'
 import type { Model } from '../model/model.ts'
 import type { GateKey, MixedGates } from './gate.ts'
@@ -9,6 +10,26 @@ import type { EvenSpread } from './spread.ts'
 
 /** A speaker with --l2-failback. `turn`: a later return has a higher one. `waits`: it has not been settled since. */
 export type Seniority = Readonly<{ turn: number; waits: boolean }>
+
+/** What limits our own node from the loss of the carrier on its memberlist's link until it reaches a peer again. */
+export type LinkOutage = Readonly<{
+  /** The name of the interface. */
+  link: string
+  /**
+   * What the node knows about the other speakers.
+   *
+   * - `listed`: the memberlist is as it was before the outage.
+   * - `announcing`: the speaker started without carrier, or a peer was seen to take over one of its addresses.
+   * - `unreachable`: the attempt to rejoin has timed out, and no peer was heard since.
+   */
+  peers: 'listed' | 'announcing' | 'unreachable'
+  /** The interfaces on which the node may still answer. */
+  intactLinks: readonly string[] | 'all'
+  /** The networks in which the node has an address, but none on these interfaces. */
+  lostNetworks: readonly Cidr[]
+  /** The node announces no BGP routes. */
+  withholdsRoutes: boolean
+}>
 
 /** Everything except the Service itself that decides which node announces it. */
 export type World = Readonly<{
@@ -52,6 +73,8 @@ export type World = Readonly<{
   unheard?: ReadonlySet<string>
   /** The strict Services that our own node may announce now, by `namespace/name`; absent: their annotations say so. */
   permits?: Pick<ReadonlySet<string>, 'has'>
+  /** Absent: the link of our own node's memberlist works. */
+  linkOutage?: LinkOutage | undefined
   /** --ignore-exclude-lb. */
   ignoreExcludeLabel: boolean
   /** Our own node is about to leave and still announces by BGP what it did. The reasons why it leaves are ignored. */

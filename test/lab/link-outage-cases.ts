@@ -9,9 +9,9 @@ import { after, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { eventually, NODES, nft } from './connections-scene.ts'
 import {
+  countLogEvents,
   countNextHops,
   forgetOpenedPorts,
-  listLogEvents,
   listOpenedPorts,
   OWN_ADDRESSES,
   readLog,
@@ -110,7 +110,7 @@ await startCluster()
 for (const outageMs of [1000, 10_000]) {
   test(`a link outage of ${outageMs / 1000} s breaks no connection that began on another node`, async (t) => {
     const [elsewhere, throughNode]: [Connection[], Connection[]] = [[], []]
-    const logStart = listLogEvents(1).length
+    const rejoinsBefore = countLogEvents(1, 'rejoined')
     for (let round = 0; round < COUNT; round++) {
       const outcome = await runUnderTraffic(async () => {
         await pullCable(outageMs)
@@ -139,37 +139,33 @@ for (const outageMs of [1000, 10_000]) {
     assert.deepEqual(listBroken(elsewhere), [], readLog(1))
     // The other nodes keep node-1 as a forwarding target through a short flap.
     if (outageMs === 1000) assert.deepEqual(listBroken(throughNode), [])
-    assert.equal(
-      listLogEvents(1)
-        .slice(logStart)
-        .filter((event) => event === 'rejoined').length,
-      COUNT,
-    )
+    assert.equal(countLogEvents(1, 'rejoined'), rejoinsBefore + COUNT)
   })
 }
 
-test('a node that cannot rejoin yet gives a new BGP session no route, and answers no ARP request', async () => {
-  const sessionsBefore = listLogEvents(1).filter((event) => event === 'sessionUp').length
+test('a node that cannot rejoin yet gives a new BGP session no route, and answers no ARP request', async (t) => {
+  const sessionsBefore = countLogEvents(1, 'sessionUp')
   await setSwitchPort(1, 'down')
   const drop = 'meta l4proto { tcp, udp } th dport { 7946, 7947 } drop'
   const chains = ['input', 'output'].map((hook) => `chain ${hook} { type filter hook ${hook} priority 0; ${drop}; }`)
   await nft('node-1', `table inet blocked {\n${chains.join('\n')}\n}`)
+  t.after(async () => {
+    await nft('node-1', 'delete table inet blocked')
+    await waitForNextHops(NODES.length)
+  })
   await waitForNextHops(NODES.length - 1)
   const { throughNode } = await runUnderTraffic(async () => {
     await setSwitchPort(1, 'up')
-    const isUp = () => listLogEvents(1).filter((event) => event === 'sessionUp').length > sessionsBefore
-    await eventually('the BGP session is established again', isUp)
+    await eventually('the BGP session is established again', () => countLogEvents(1, 'sessionUp') > sessionsBefore)
   })
   assert.deepEqual([throughNode.length, await countNextHops()], [0, NODES.length - 1], readLog(1))
-  await nft('node-1', 'delete table inet blocked')
-  await waitForNextHops(NODES.length)
 })
 
 test('a drained node announces nothing during or after a link outage', async () => {
   writeManifests({ drainedNode: 1 })
   await eventually('node-1 is drained', () => readLog(1).includes('and announces nothing'))
-  const logStart = listLogEvents(1).length
+  const announcedBefore = countLogEvents(1, 'serviceAnnounced')
   const { elsewhere, throughNode } = await runUnderTraffic(() => pullCable(2000))
   assert.deepEqual([listBroken(elsewhere), throughNode.length], [[], 0])
-  assert.ok(!listLogEvents(1).slice(logStart).includes('serviceAnnounced'), readLog(1))
+  assert.equal(countLogEvents(1, 'serviceAnnounced'), announcedBefore, readLog(1))
 })

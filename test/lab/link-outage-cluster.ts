@@ -145,9 +145,9 @@ export function stopCluster(): void {
   leave()
 }
 
-/** The `event` fields of a speaker's log, in order. */
-export function listLogEvents(node: number): string[] {
-  return readLog(node).match(/(?<="event":")\w+/g) ?? []
+/** Counts the lines of a speaker's log that have this `event` field. */
+export function countLogEvents(node: number, event: string): number {
+  return readLog(node).split(`"event":"${event}"`).length - 1
 }
 
 export function readLog(node: number): string {

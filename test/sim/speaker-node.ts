@@ -66,7 +66,7 @@ export class SpeakerNode {
   #stoppedAtMs: number | null = null
 
   constructor(options: SpeakerNodeOptions, clocks: Clocks, ring: OpenRing) {
-    const { name, config, api } = options
+    const { name, config } = options
     const { membership, links, log, lines, responder, reflex, watch } = ring
     this.neighborReflex = reflex
     this.#watch = watch
@@ -86,7 +86,7 @@ export class SpeakerNode {
       drainOnCordon: false,
     }
     const reads = {
-      source: heardBy(clocks.program, api.open()),
+      source: ring.source,
       responder,
       log,
       membership,
@@ -119,6 +119,11 @@ export class SpeakerNode {
     this.neighborReflex.sent.length = 0
     for (const { index } of this.links.list()) this.neighborReflex.receive(index, frame)
     return [...kernel, ...this.neighborReflex.sent.map((sent) => sent.frame)]
+  }
+
+  /** Delivers a frame from another host on the link with this name. */
+  receive(linkName: string, frame: Uint8Array): void {
+    for (const { index, name } of this.links.list()) if (name === linkName) this.neighborReflex.receive(index, frame)
   }
 
   /** Gratuitous frames for an address since it was claimed here. */
@@ -173,6 +178,7 @@ export class SpeakerNode {
 type Clocks = Readonly<{ machine: SleepingClock; program: PausingClock; threads: PausingClock }>
 type OpenRing = Readonly<{
   membership: OpenMembership
+  source: ObjectSource
   reflex: SimReflex
   watch: SimBfdReflex
   links: SimLinks
@@ -195,6 +201,7 @@ async function openRing(
   const log = createLog('info', (line) => lines.push(JSON.parse(line)))
   const responder = new Responder({ reflex, links, clock: program, log, excludeInterfaces: [] })
   const probeSources = new ProbeSources({ isEnabled: options.probes ?? true })
+  const source = heardBy(program, options.api.open())
   const membership = await openMembership({
     ...options.calm,
     responder,
@@ -207,6 +214,7 @@ async function openRing(
     probeSources,
     probesAnyPort: true,
     drainOnCordon: false,
+    refreshObjects: () => source.refresh(),
     log,
     surroundings: {
       clock: program,
@@ -220,7 +228,7 @@ async function openRing(
           healthy.has(port) ? { ok: true } : { ok: false, reason: 'refused' },
     },
   })
-  return { membership, reflex, responder, probeSources, watch, links, healthy, log, lines }
+  return { membership, source, reflex, responder, probeSources, watch, links, healthy, log, lines }
 }
 
 /** News of objects wait while the process that is to hear them stands still. */

@@ -138,8 +138,9 @@ async function openParts(flags: SpeakerFlags, environment: Configured, log: Log)
   const common = { node, log, links, excludeInterfaces, drainOnCordon, probeSources }
   const probesAnyPort = flags['health-check-annotation']
   const calm = { failback: flags['l2-failback'], spreads: flags['l2-even-spread'] }
+  const refreshObjects = () => source.refresh()
   const membership =
-    config && (await openMembership({ ...common, ...opened, ...calm, config, discover, probesAnyPort }))
+    config && (await openMembership({ ...common, ...opened, ...calm, config, discover, probesAnyPort, refreshObjects }))
   const routing = await openPeering({ ...common, ...bgp, isRemoved, tookBareOpen })
   routing.onReadings(() => membership?.ring.say({ unheard: isUnheard([...routing.readings.peers()]) }))
   const conflicts = new Conflicts({ node, clock, log, isMember: (mac) => membership?.ring.hasMac(mac) ?? false })

@@ -7,6 +7,7 @@ import type { Log } from '../../lib/log.ts'
 import type { Model } from '../../model/model.ts'
 import { type BgpPlan, planBgp } from '../../plan/bgp.ts'
 import { type L2Plan, planL2, ticketOf } from '../../plan/l2.ts'
+import { planBgpDuringOutage, planL2DuringOutage } from '../../plan/link-outage.ts'
 import { EvenSpread } from '../../plan/spread.ts'
 import type { Site, World } from '../../plan/world.ts'
 import type { Catalog, Known } from './catalog.ts'
@@ -78,7 +79,8 @@ export class Planner {
 
   #plansIn(site: Site, { service, endpoints }: Known): Plans {
     const isRouted = this.#options.speaksBgp && site.world.model.bgpByPool.size > 0
-    return { l2: planL2(service, endpoints, site), bgp: isRouted ? planBgp(service, endpoints, site) : null }
+    const [forL2, forBgp] = site.world.linkOutage ? [planL2DuringOutage, planBgpDuringOutage] : [planL2, planBgp]
+    return { l2: forL2(service, endpoints, site), bgp: isRouted ? forBgp(service, endpoints, site) : null }
   }
 }
 

@@ -24,6 +24,8 @@ export type FinderOptions = Readonly<{
   links: Pick<Links, 'list' | 'onChange'>
   /** Null: there is no member list. Then each Node counts as having the rules, until Kubernetes has lost the Node. */
   presence: Pick<Presence, 'asksOn'> | null
+  /** Whether the memberlist's link is down or has just returned. Unset: never. */
+  isLinkDown?: () => boolean
   clock: Clock
 }>
 
@@ -127,7 +129,8 @@ export class Finder {
   }
 
   #surroundingsOf(nodes: Model['nodes']): SearchSurroundings {
-    const links = this.#options.links.list()
+    // A network manager removes the addresses of a link without carrier. The rules must be in place when it returns.
+    const links = this.#around && this.#options.isLinkDown?.() ? this.#around.links : this.#options.links.list()
     if (this.#around?.nodes !== nodes || this.#around.links !== links) {
       this.#around = { nodes, links, found: surroundingsOf(this.#options.node, nodes, links) }
       for (const watcher of this.#watchers) watcher()

@@ -56,11 +56,13 @@ export function openConnections(options: ConnectionsOptions): OpenConnections {
       say()
     },
   })
+  const isDetectionSuspended = () => membership?.linkMonitor.isDetectionSuspended ?? false
   const presence = new Presence({
     network: openNetwork(),
     clock,
     log,
     isNode: (name) => finder.nodes?.has(name) ?? true,
+    isDetectionSuspended,
     onChange: () => finder.changed(),
   })
   const finder: Finder = new Finder({
@@ -69,6 +71,7 @@ export function openConnections(options: ConnectionsOptions): OpenConnections {
     rules,
     links,
     presence: membership && presence,
+    isLinkDown: isDetectionSuspended,
     clock,
   })
   finder.onSurroundings(() => {

@@ -23,13 +23,18 @@ export type PresenceOptions = Readonly<{
   log: Log
   /** Whether the cluster still has this Node. */
   isNode(name: string): boolean
+  /** Whether this node's own link is down, so that a failed probe says nothing about the other node. */
+  isDetectionSuspended(): boolean
   /** Called when `asksOn` has another answer for some node. */
   onChange(): void
 }>
 
 const ANSWER_MS = 500
-/** A node that misses so many knocks in a row is off. */
-const MOST_MISSES = 2
+/**
+ * A node that answers no probe for this long is off. Until then the connections that are forwarded through it stall;
+ * afterwards its own connections are reset. The limit outlasts a link flap of 1 s and the ARP retry that follows it.
+ */
+const MAX_UNREACHABLE_MS = 3000
 /** Less than any machine needs to boot, which takes its rules away. */
 const KNOCK_MS = 2000
 
@@ -84,12 +89,17 @@ export class Presence {
 
   /** Knocks until the node is off, or its speaker is back. */
   async #follow(name: string, entry: Entry): Promise<void> {
-    const { clock, log, isNode, onChange } = this.#options
+    const { clock, log, isNode, isDetectionSuspended, onChange } = this.#options
     entry.isAway = true
-    for (let misses = 0; misses < MOST_MISSES && isNode(name); ) {
-      misses = (await this.#answers(entry.at)) ? 0 : misses + 1
-      if (misses === 0) await sleep(clock, KNOCK_MS, this.#closing.signal)
+    for (let failingSinceMs = clock.monotonicMs(); isNode(name); ) {
+      const startMs = clock.monotonicMs()
+      const answers = await this.#answers(entry.at)
+      // An ICMP error ends a probe at once, and must not use up the node's time any faster than a timeout does.
+      const waitMs = answers ? KNOCK_MS : startMs + ANSWER_MS - clock.monotonicMs()
+      if (waitMs > 0) await sleep(clock, waitMs, this.#closing.signal)
       if (this.#entries.get(name) !== entry) return
+      if (answers || isDetectionSuspended()) failingSinceMs = clock.monotonicMs()
+      else if (clock.monotonicMs() - failingSinceMs >= MAX_UNREACHABLE_MS) break
     }
     log.info(`node ${name} does not answer, so it is not asked for connections any more`)
     this.#entries.delete(name)

@@ -91,6 +91,11 @@ export class Failback {
     if (this.#resuming > 0) this.#comesBack()
   }
 
+  /** The memberlist's link was down for so long that others have marked this node dead. */
+  returnAfterOutage(): void {
+    this.#comesBack()
+  }
+
   /** The first plan is made. A node that holds nothing back has nothing to wait for, as in a new cluster. */
   begins(): void {
     this.#hasBegun = true

@@ -2,7 +2,7 @@
 /** Opens the ring of a running speaker on this machine's network, and the health gates that it tells about. */
 import type { Finding } from '../../../advice/finding.ts'
 import { Watches } from '../../../bfd/watches.ts'
-import { openGossip } from '../../../gossip/session.ts'
+import { type Gossip, openGossip } from '../../../gossip/session.ts'
 import type { Responder } from '../../../l2/responder.ts'
 import { localLinks, type NamePattern } from '../../../l2/scan.ts'
 import type { BfdReflex } from '../../../lib/bfd-reflex.ts'
@@ -26,6 +26,7 @@ import type { Discovery, DiscoveryPlace } from './discovery.ts'
 import { DrainSteps } from './drain-steps.ts'
 import { type Failback, type FailbackTime, openFailback } from './failback.ts'
 import { HealthGates, type HealthGatesOptions } from './health-gates.ts'
+import { LinkMonitor } from './link-monitor.ts'
 import { Lookout, type LookoutOptions } from './lookout.ts'
 import type { Membership } from './membership.ts'
 import { type Advertised, advertisedIn, ownLinks } from './own-links.ts'
@@ -55,6 +56,8 @@ export type MembershipOptions = Readonly<{
   log: Log
   /** While there are other members, it answers only as long as this program runs normally. */
   responder: Responder
+  /** Catches up with the Kubernetes objects after a link outage; see `ObjectSource.refresh`. */
+  refreshObjects(): Promise<void>
   /** Unset: this machine. */
   surroundings?: Surroundings
 }>
@@ -74,6 +77,7 @@ export type OpenMembership = Membership &
   Readonly<{
     ring: Ring
     config: RingConfig
+    linkMonitor: Pick<LinkMonitor, 'isDetectionSuspended'>
     /** Null: a node that comes back takes its addresses at once. */
     failback: Failback | null
     /** The listener gets the Events about Services, which are otherwise logged. */
@@ -98,8 +102,25 @@ export async function openMembership(options: MembershipOptions): Promise<OpenMe
     failback?.refuted()
     responder.announceAgain()
   }
-  const ring = await openRing(options, { ...surroundings, reflex, nodes: () => nodes, hosts: () => hosts, onRefuted })
+  const late = { nodes: () => nodes, hosts: () => hosts, linkMonitor: () => linkMonitor }
+  const { ring, gossip } = await openRing(options, { ...surroundings, ...late, reflex, onRefuted })
   const failback = openFailback(ring, { node, clock, failback: options.failback ?? 0 })
+  // It subscribes to the links first, so that failure detection is suspended before anything else reacts to an outage.
+  const linkMonitor: LinkMonitor = new LinkMonitor({
+    ...options,
+    bind: config.bind,
+    ring,
+    gossip,
+    clock,
+    onCarrierReturn(outageMs) {
+      if (outageMs > pauseLimitMs(config)) failback?.returnAfterOutage()
+    },
+    // Peers may have announced addresses that this node never gave up on another link.
+    onRejoined: () => responder.announceAgain(),
+  })
+  responder.onConflict(({ mac }) => {
+    if (linkMonitor.isDetectionSuspended && ring.hasMac(mac)) linkMonitor.reportTakeover()
+  })
   ring.say({ spreads: options.spreads ?? false })
   log.info('the ring of speakers is set up', { event: 'ringSettings', details: ringSettings(config) })
   const localOnes = () => localLinks(links.list(), excludeInterfaces)
@@ -169,9 +190,13 @@ export async function openMembership(options: MembershipOptions): Promise<OpenMe
   return {
     ring,
     config,
+    linkMonitor,
     failback,
     claims: lookout,
-    onChange: (listener) => ring.onChange(listener),
+    onChange(listener) {
+      ring.onChange(listener)
+      linkMonitor.onChange(listener)
+    },
     onEvent: (listener) => void (tellEvent = listener),
     onFindings: (listener) => void (tellFindings = listener),
     planned(planned) {
@@ -181,10 +206,13 @@ export async function openMembership(options: MembershipOptions): Promise<OpenMe
     view() {
       const view = ring.view()
       gates.heard(ring.gates)
-      return view
+      return view && linkMonitor.outage ? { ...view, linkOutage: linkMonitor.outage } : view
     },
     takeRechecked: () => gates.takeRechecked(),
-    join: () => ring.join(),
+    async join() {
+      await ring.join()
+      linkMonitor.markJoined()
+    },
     claimed: () => lookout.claimed(),
     announces: () => supervise('announcing', announce()),
     configured(model) {
@@ -195,7 +223,10 @@ export async function openMembership(options: MembershipOptions): Promise<OpenMe
       nodes = model.nodes
       hosts = new Set([...nodes.values()].flatMap(({ addresses }) => addresses.map(formatIp)))
       const own = nodes.get(node)
-      if (own) drain.set(isDrained(own, { onCordon: drainOnCordon }), { hasBegun })
+      linkMonitor.updateNodes(nodes)
+      // A node that learns of its drain after an outage has nothing to hand over.
+      const isServing = hasBegun && !linkMonitor.isRecovering
+      if (own) drain.set(isDrained(own, { onCordon: drainOnCordon }), { hasBegun: isServing })
       if (own) failback?.ordered(own.settle)
       if (new Set(before.keys()).symmetricDifference(nodes).size > 0) ring.seek()
     },
@@ -203,6 +234,7 @@ export async function openMembership(options: MembershipOptions): Promise<OpenMe
     leave: (services) => ring.leave(services),
     close() {
       drain.close()
+      linkMonitor.close()
       failback?.close()
       beating?.cancel()
       lookout.close()
@@ -218,27 +250,33 @@ type Around = Surroundings &
     nodes(): ReadonlyMap<string, Node>
     /** All addresses of the Nodes. */
     hosts(): ReadonlySet<string>
+    linkMonitor(): LinkMonitor
     onRefuted(): void
   }>
 
-function openRing(options: MembershipOptions, around: Around): Promise<Ring> {
+/** `gossip` returns the current session, which a node name conflict replaces. */
+async function openRing(options: MembershipOptions, around: Around): Promise<{ ring: Ring; gossip: () => Gossip }> {
   const { config, node, discover, log } = options
-  const { network, clock, random, nodes, hosts, onRefuted } = around
+  const { network, clock, random, nodes, hosts, linkMonitor, onRefuted } = around
   const { gossip, bind, key, watch } = config
   const start = randomStart(random)
   const common = { clock, random, log }
-  return Ring.open({
+  const isDetectionSuspended = () => linkMonitor().isDetectionSuspended
+  const settings = { name: node, bind, config: gossip, key, label: '', network, hosts, isDetectionSuspended }
+  let session: Gossip
+  const ring = await Ring.open({
     ...common,
     node,
     watchPort: watch?.port ?? 0,
     start,
-    openGossip: (meta) =>
-      openGossip({ ...common, name: node, bind, config: gossip, key, label: '', meta, network, hosts, isHidden: true }),
+    openGossip: async (meta) => (session = await openGossip({ ...common, ...settings, meta, isHidden: true })),
     openWatches: (hooks) => openWatches(options, around, { start, ...hooks }),
     discovery: discover({ nodes: () => nodes().values(), port: bind.port, own: { node, address: bind.address } }),
     macOf,
+    linkMonitor,
     onRefuted,
   })
+  return { ring, gossip: () => session }
 }
 
 /**

@@ -20,6 +20,7 @@ export type RingView = Required<Pick<World, 'speakers' | 'interfaces' | 'unplugg
     unaware: NonNullable<World['unaware']>
     unheard: NonNullable<World['unheard']>
     seniority: World['seniority']
+    linkOutage?: World['linkOutage']
     /** All members run with --l2-even-spread. */
     spreads: boolean
     /** Has the current answer for any gate, since a Service may ask for one that is new on this node. */
@@ -120,7 +121,7 @@ export function changedSince(before: RingView | null, now: RingView | null): Rin
   const nodes = before.speakers.difference(now.speakers)
   now.fingerprints.forEach((text, name) => void (text === before.fingerprints.get(name) || nodes.add(name)))
   const rulesOf = ({ hasOlderSpeaker, spreads, seniority }: RingView) => [hasOlderSpeaker, spreads, !seniority].join()
-  return { nodes, rules: rulesOf(before) !== rulesOf(now) }
+  return { nodes, rules: rulesOf(before) !== rulesOf(now) || before.linkOutage !== now.linkOutage }
 }
 
 function lackingOnly(lacking: ReadonlySet<string>): Pick<ReadonlySet<string>, 'has'> {

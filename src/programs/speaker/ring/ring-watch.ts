@@ -15,6 +15,7 @@ import type { Gossip, MemberView } from '../../../gossip/session.ts'
 import { type Clock, sleep } from '../../../lib/clock.ts'
 import type { Log } from '../../../lib/log.ts'
 import { supervise } from '../../../lib/supervise.ts'
+import type { LinkMonitor } from './link-monitor.ts'
 import { LostMembers, watchedOf } from './lost-members.ts'
 import { decodeMetadata, encodeMetadata, type Metadata } from './ring-metadata.ts'
 import { isLive } from './ring-search.ts'
@@ -39,6 +40,8 @@ export type RingWatchOptions = Readonly<{
   gossip(): Pick<Gossip, 'members' | 'join' | 'answers' | 'declareDead'>
   /** The watch has found the member dead; the member list hears of it next. */
   onLost(name: string): void
+  /** Unset: the link of this node always works. */
+  linkMonitor?: (() => Pick<LinkMonitor, 'confirmPeerLoss'>) | undefined
   clock: Clock
   log: Log
 }>
@@ -114,6 +117,7 @@ export class RingWatch {
     this.#decisive = decisive
     this.#changedMs = this.#options.clock.monotonicMs()
     for (const name of this.#keptByWatch()) {
+      if (this.#options.linkMonitor?.().confirmPeerLoss(name) === false) continue
       this.#uninformed.add(name)
       this.#options.gossip().declareDead(name)
     }
@@ -167,6 +171,7 @@ export class RingWatch {
   }
 
   #declareDead(name: string): void {
+    if (this.#options.linkMonitor?.().confirmPeerLoss(name) === false) return
     this.#lossesMs = [...this.#lossesMs, this.#options.clock.monotonicMs()].slice(-REACH)
     this.#options.onLost(name)
     this.#options.gossip().declareDead(name)

@@ -80,6 +80,7 @@ async function rig({ watched = true } = {}) {
     },
     setMeta: (meta) => note(`meta ${decodeMetadata(meta)?.watchPort}`),
     declareDead: (name) => note(`dead ${name}`),
+    revokeRecentDeaths() {},
     resync: () => world.resyncing,
     replace: () => note('replace'),
     hasNamesakeAt: async () => world.isNamesakeThere,

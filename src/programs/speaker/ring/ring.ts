@@ -47,6 +47,7 @@ export type RingOptions = Readonly<{
   start: string
   openGossip(meta: Uint8Array): Promise<Gossip>
   openWatches: RingWatchOptions['openWatches']
+  linkMonitor?: RingWatchOptions['linkMonitor']
   discovery: Discovery
   /** The MAC address at which the kernel reaches a member; null if it does not know. */
   macOf(address: string): string | null

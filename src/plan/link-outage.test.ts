@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { bgpAd, l2Ad, node, peer, ready, service, world } from '../../test/plan/sample-world.ts'
+import { parseCidr } from '../lib/prefix.ts'
+import type { Node } from '../model/node.ts'
+import { planBgpDuringOutage, planL2DuringOutage } from './link-outage.ts'
+import type { LinkOutage, Site } from './world.ts'
+
+const NAMES = ['a', 'b']
+const OUTAGE: LinkOutage = {
+  link: 'eth0',
+  peers: 'listed',
+  intactLinks: ['eth1', 'eth2'],
+  lostNetworks: [],
+  withholdsRoutes: false,
+}
+const ISOLATED = { peers: 'unreachable', intactLinks: 'all' } as const
+const LOST_PEER = [node('a'), node('b', { isLost: true })]
+
+/** Node `a` is the only speaker in its memberlist, so it wins each election. */
+type Setup = Readonly<{
+  title: string
+  outage?: Partial<LinkOutage>
+  nodes?: readonly Node[]
+  interfaces?: readonly string[]
+  isDrained?: boolean
+  isLocal?: boolean
+  ip?: string
+}>
+
+function buildSite({ outage, nodes = NAMES.map((name) => node(name)), interfaces = [], isDrained }: Setup): Site {
+  const sketch = { nodes, l2: [l2Ad(NAMES, { interfaces })], bgp: [bgpAd(NAMES)], peers: [peer('router', NAMES)] }
+  const fields = { speakers: new Set(['a']), drained: new Set(isDrained ? ['a'] : []) }
+  return { node: 'a', world: world(sketch, { ...fields, linkOutage: { ...OUTAGE, ...outage } }) }
+}
+
+function buildService({ ip = '10.0.0.1', isLocal }: Setup) {
+  return service({ ips: [ip], externalTrafficPolicy: isLocal ? 'Local' : 'Cluster' })
+}
+
+const listNetworks = (cidr: string) => [parseCidr(cidr) ?? assert.fail(cidr)]
+
+/** `answersOn` is null if the node announces nothing. */
+const L2_CASES: readonly (Setup & Readonly<{ answersOn: readonly string[] | 'all' | null }>)[] = [
+  { title: 'keeps an address on the intact links', answersOn: ['eth1', 'eth2'] },
+  { title: 'keeps only the named links that are intact', interfaces: ['eth0', 'eth1'], answersOn: ['eth1'] },
+  { title: 'withdraws if no link is intact', outage: { intactLinks: [] }, answersOn: null },
+  { title: 'withdraws if only the lost link is named', interfaces: ['eth0'], answersOn: null },
+  {
+    title: 'withdraws an IPv4 address of the lost network',
+    outage: { lostNetworks: listNetworks('10.0.0.0/24') },
+    answersOn: null,
+  },
+  {
+    title: 'withdraws an IPv6 address of the lost network',
+    ip: '2001:db8::1',
+    outage: { lostNetworks: listNetworks('2001:db8::/64') },
+    answersOn: null,
+  },
+  { title: 'yields to peers that announce', outage: { peers: 'announcing' }, answersOn: null },
+  {
+    title: 'keeps what no peer can announce',
+    outage: { peers: 'announcing' },
+    isLocal: true,
+    answersOn: ['eth1', 'eth2'],
+  },
+  { title: 'announces after the rejoin has timed out', outage: ISOLATED, answersOn: 'all' },
+  { title: 'keeps a drained node drained after the timeout', outage: ISOLATED, isDrained: true, answersOn: null },
+  {
+    title: 'lets a drained node announce when all other Nodes are lost',
+    outage: ISOLATED,
+    isDrained: true,
+    nodes: LOST_PEER,
+    answersOn: 'all',
+  },
+  { title: 'does not limit the only Node', outage: { intactLinks: [] }, nodes: [node('a')], answersOn: 'all' },
+]
+for (const setup of L2_CASES) {
+  test(`planL2DuringOutage ${setup.title}`, () => {
+    const plan = planL2DuringOutage(buildService(setup), [ready('a')], buildSite(setup))
+    assert.deepEqual(plan.announce ? plan.claims[0]?.interfaces : null, setup.answersOn)
+  })
+}
+
+const BGP_CASES: readonly (Setup & Readonly<{ announces: boolean }>)[] = [
+  { title: 'keeps the routes of a session that survives', announces: true },
+  { title: 'keeps the routes after a takeover on Layer 2', outage: { peers: 'announcing' }, announces: true },
+  { title: 'withholds routes until the rejoin', outage: { withholdsRoutes: true }, announces: false },
+  { title: 'announces after the rejoin has timed out', outage: ISOLATED, announces: true },
+  { title: 'keeps a drained node drained after the timeout', outage: ISOLATED, isDrained: true, announces: false },
+  {
+    title: 'lets a drained node announce when all other Nodes are lost',
+    outage: ISOLATED,
+    isDrained: true,
+    nodes: LOST_PEER,
+    announces: true,
+  },
+  { title: 'does not limit the only Node', outage: { withholdsRoutes: true }, nodes: [node('a')], announces: true },
+]
+for (const setup of BGP_CASES) {
+  test(`planBgpDuringOutage ${setup.title}`, () => {
+    assert.equal(planBgpDuringOutage(buildService(setup), [ready('a')], buildSite(setup)).announce, setup.announces)
+  })
+}

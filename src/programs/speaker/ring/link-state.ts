@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The state machine for the link that carries the memberlist. A node without carrier hears no peer, which says nothing
+ * about the peers. So it suspends failure detection, and announces on that link again only after it has rejoined.
+ *
+ *   connected ── carrier lost ──► noCarrier ── carrier back ──► rejoining ── a peer answers ──► connected
+ *                                                                   └── timeout ──► isolated ── a peer is alive ──► connected
+ *
+ * Each phase leads to `noCarrier` when the carrier is lost. link-monitor.ts supplies the events and runs the effects.
+ */
+import type { LinkOutage } from '../../../plan/world.ts'
+
+/** How long a node tries to rejoin before it concludes that it is the last survivor. */
+export const REJOIN_TIMEOUT_MS = 10_000
+
+type Outage = Readonly<{
+  startMs: number
+  peers: LinkOutage['peers']
+  /** Whether peers were alive, or may have been, when the carrier was lost. */
+  hadPeers: boolean
+  /** The other interfaces that have kept their carrier throughout. A VLAN on the same NIC has not. */
+  intactLinks: readonly string[]
+  /** Whether routes wait for the rejoin. A BGP session that survives keeps them, since a withdrawal would rehash ECMP. */
+  withholdsRoutes: boolean
+}>
+
+export type LinkState =
+  | Readonly<{ phase: 'connected' }>
+  | Readonly<{ phase: 'isolated' }>
+  | (Readonly<{ phase: 'noCarrier' | 'rejoining' }> & Outage)
+
+/** The facts after a change of the links or of the memberlist. `otherLinks`: the other interfaces with a carrier. */
+export type LinkObservation = Readonly<{
+  type: 'observed'
+  nowMs: number
+  hasCarrier: boolean
+  otherLinks: readonly string[]
+  /** Whether the speaker's first join is over. Until then it does not know its peers. */
+  hasJoined: boolean
+  hasLivePeer: boolean
+  /** The node has BGP peers, and an established session with none of them. */
+  lacksBgpSession: boolean
+}>
+
+/** `takeover`: a peer announces an address that this node announces, too. */
+export type LinkEvent = LinkObservation | Readonly<{ type: 'takeover' | 'rejoined' | 'rejoinTimedOut' }>
+
+export const CONNECTED: LinkState = { phase: 'connected' }
+
+/** Returns the state after an event. An event that does not apply to the phase returns `state` itself. */
+export function nextLinkState(state: LinkState, event: LinkEvent): LinkState {
+  switch (state.phase) {
+    case 'connected':
+      if (event.type !== 'observed' || event.hasCarrier) return state
+      return beginOutage(event, event.hasJoined ? 'listed' : 'announcing')
+    case 'isolated':
+      if (event.type !== 'observed') return state
+      if (!event.hasCarrier) return beginOutage(event, 'unreachable')
+      return event.hasLivePeer ? CONNECTED : state
+    case 'noCarrier':
+    case 'rejoining':
+      if (event.type === 'observed') return observeOutage(state, event)
+      if (event.type === 'takeover') return { ...state, peers: 'announcing', hadPeers: true }
+      if (state.phase === 'noCarrier') return state
+      if (event.type === 'rejoinTimedOut') return state.hadPeers ? { phase: 'isolated' } : CONNECTED
+      return event.type === 'rejoined' ? CONNECTED : state
+  }
+}
+
+/** Returns whether a peer's silence may be the fault of this node's link, so that it must not count against the peer. */
+export function suspendsFailureDetection({ phase }: LinkState): boolean {
+  return phase === 'noCarrier' || phase === 'rejoining'
+}
+
+function beginOutage(observation: LinkObservation, peers: LinkOutage['peers']): LinkState {
+  return {
+    phase: 'noCarrier',
+    startMs: observation.nowMs,
+    peers,
+    hadPeers: observation.hasLivePeer || peers !== 'listed',
+    intactLinks: observation.otherLinks,
+    withholdsRoutes: observation.lacksBgpSession,
+  }
+}
+
+function observeOutage(outage: Outage, { hasCarrier, otherLinks, lacksBgpSession }: LinkObservation): LinkState {
+  return {
+    ...outage,
+    phase: hasCarrier ? 'rejoining' : 'noCarrier',
+    intactLinks: outage.intactLinks.filter((name) => otherLinks.includes(name)),
+    // A session that comes up without this carrier runs over another link. One that comes up with it has to wait.
+    withholdsRoutes: lacksBgpSession || (hasCarrier && outage.withholdsRoutes),
+  }
+}
