@@ -263,3 +263,15 @@ test('checks of one group stand together', () => {
   const groups = CHECKS.map(({ group }) => group)
   assert.equal(groups.filter((group, index) => group !== groups[index - 1]).length, new Set(groups).size)
 })
+
+test('doctor does not deny proxy ARP or wrong answers while a speaker sends no probes', () => {
+  const { checks, findings } = examine(snapshotOf(HEALTHY, found('probesSkipped', 'probes are turned off')))
+  assert.deepEqual(findings, [])
+  assert.deepEqual(
+    checks.map(({ title }) => title).filter((title) => /proxy ARP|wrong answer/.test(title)),
+    [
+      'no wrong answer is known; not checked: 1 speaker sends no probes',
+      'no proxy ARP is known; not checked: 1 speaker sends no probes',
+    ],
+  )
+})

@@ -1,0 +1,19 @@
+// SPDX-License-Identifier: Apache-2.0
+/** `node neighbors-router.ts SOURCE` sends one router advertisement on eth0, which makes SOURCE a default router. */
+import assert from 'node:assert/strict'
+import { parseIp } from '../../src/lib/ip.ts'
+import { ipBytes, UNSPECIFIED } from '../../src/lib/ip-bytes.ts'
+import { encodeRouterMessage } from '../../src/lib/router-advertisement.ts'
+import { openLinks } from '../../src/os/links.ts'
+import { loadNative } from '../../src/os/native.ts'
+
+const toBytes = (address = '') => ipBytes(parseIp(address) ?? UNSPECIFIED)
+const [native, links] = [loadNative(), openLinks()]
+const link = links.list().find(({ name }) => name === 'eth0')
+assert.ok(link)
+const handle = native.routersOpen(link.index, new TextEncoder().encode(link.name), () => {})
+assert.ok(typeof handle !== 'number')
+const message = encodeRouterMessage({ type: 'advertisement', lifetimeS: 1800, linkLayer: link.mac })
+native.routersSend(handle, toBytes(process.argv[2]), toBytes('ff02::1'), message)
+native.routersClose(handle)
+links.close()
