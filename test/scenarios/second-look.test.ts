@@ -286,3 +286,13 @@ test('a speaker resumes probing when its interface gets a permanent address', as
     [true, false],
   )
 })
+
+test('a proxy that also answers for a Node is no address conflict, even with a single Service', async () => {
+  const looking = await Looking.of([{}, {}], { services: 1 })
+  looking.machines.set(STRANGER, () => true)
+  await looking.cluster.advance(20_000)
+  assert.deepEqual(
+    looking.events.map(({ reason }) => reason),
+    ['proxyArp'],
+  )
+})
