@@ -156,9 +156,11 @@ export class Stations {
     if (this.#proxyCount > before) this.#onProxyFound()
   }
 
-  #isProxy({ nodes, ips }: Station): boolean {
+  /** A speaker may probe fewer than MANY_ADDRESSES addresses, so a reply in the name of a Node counts as proof, too. */
+  #isProxy({ nodes, ips, isImpersonating }: Station): boolean {
     const nowMs = this.#options.clock.monotonicMs()
-    return [...ips.values()].filter((atMs) => nowMs - atMs < COUNTS_MS).length + nodes.size >= MANY_ADDRESSES
+    const { length } = [...ips.values()].filter((atMs) => nowMs - atMs < COUNTS_MS)
+    return length + nodes.size >= MANY_ADDRESSES || (isImpersonating && length > 0)
   }
 
   /** A machine that answers for two Nodes, or for a Node that it cannot be, is none of them. */
