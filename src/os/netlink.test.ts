@@ -259,41 +259,41 @@ test('links: a message cut anywhere gives no link and no error', () => {
 /** struct ifa_cacheinfo with this creation time, one byte of hundredths of a second. */
 const createdAt = (hex: string) => `1400 0600 ffffffff ffffffff ${hex}000000 ${hex}000000`
 
-for (const { name, hex, hasVrrp = false, expected } of [
+for (const { title, hex, hasVrrp = false, expected } of [
   {
-    name: 'prefers a link-local address that was checked for duplicates',
+    title: 'prefers a link-local address that was checked for duplicates',
     hex: `${address('82', 'fd', ip6('0100', FE80_1))} ${address('80', 'fd', ip6('0100', FE80_2))}`,
     hasVrrp: true,
     expected: { linkLocal: 'fe80::2' },
   },
   {
-    name: 'prefers the older link-local address',
+    title: 'prefers the older link-local address',
     hex: `${address('80', 'fd', `${ip6('0100', FE80_1)} ${createdAt('09')}`)} ${address('80', 'fd', `${ip6('0100', FE80_2)} ${createdAt('01')}`)}`,
     expected: { linkLocal: 'fe80::2' },
   },
   {
-    name: 'marks a nodad link-local address while a VRRP daemon runs',
+    title: 'marks a nodad link-local address while a VRRP daemon runs',
     hex: address('82', 'fd', ip6('0100', FE80_1)),
     hasVrrp: true,
     expected: { linkLocal: 'fe80::1', linkLocalMayFloat: true },
   },
   {
-    name: 'marks a deprecated address',
+    title: 'marks a deprecated address',
     hex: address4('18', 'a0', ip4('0200', 'c0000201')),
     expected: { addresses: [{ address: '192.0.2.1', prefixBits: 24, mayFloat: true }] },
   },
   {
-    name: 'marks a static address while a VRRP daemon runs',
+    title: 'marks a static address while a VRRP daemon runs',
     hex: address4('18', '80', ip4('0200', 'c0000201')),
     hasVrrp: true,
     expected: { addresses: [{ address: '192.0.2.1', prefixBits: 24, mayFloat: true }] },
   },
   {
-    name: 'does not mark a DHCP lease while a VRRP daemon runs',
+    title: 'does not mark a DHCP lease while a VRRP daemon runs',
     hex: address4('18', '00', ip4('0200', 'c0000201')),
     hasVrrp: true,
     expected: { addresses: [{ address: '192.0.2.1', prefixBits: 24 }] },
   },
 ]) {
-  test(`decodeLinks ${name}`, () => assert.deepEqual(decodeLinks(fromHex(ETH0 + hex), { hasVrrp }), [link(expected)]))
+  test(`decodeLinks ${title}`, () => assert.deepEqual(decodeLinks(fromHex(ETH0 + hex), { hasVrrp }), [link(expected)]))
 }

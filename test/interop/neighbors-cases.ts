@@ -41,6 +41,8 @@ const PACKETS = {
   'TCP probe': /> 192\.168\.1\.12\.80: Flags \[S\]/,
 }
 
+const listTransitions = (log: string) => log.match(/Entering \w+ STATE/g)
+
 const runIp = (scene: FailoverScene, host: string, command: string) =>
   scene.host(host).run(['ip', ...command.split(' ')])
 
@@ -119,7 +121,6 @@ test('no host loses an address, a route or its VRRP role, or learns a wrong MAC 
     scene.host(NODE).run([...launcher, 'probe-address', `${DHCPCD_ADDRESS}:80`, '--for', '1']),
     /accepts no connection/,
   )
-  const listTransitions = (log: string) => log.match(/Entering \w+ STATE/g)
   assert.deepEqual([master.log, backup.log].map(listTransitions), [masterLog, backupLog].map(listTransitions))
   const packets = capture.log
 
