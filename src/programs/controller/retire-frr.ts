@@ -26,7 +26,7 @@ export type RetireFrrOptions = Readonly<{
 const MARK = 'metallb.io/retired-by'
 const LOOK_MS = 1000
 const AFTER_FAULT_MS = 5000
-/** A speaker that was refused by a router tries again within this time (bgp/backoff.ts). */
+/** A speaker dials within a second after FRR has ended. If the router refuses at first, it retries within this time. */
 const SESSION_MS = 10_000
 /** Its service is gone with the DaemonSet's companion, and then it refuses every change of an FRRConfiguration. */
 const WEBHOOKS = 'frr-k8s-validating-webhook-configuration'
