@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Whole speakers agree on whether ready endpoints come before terminating ones. In simulated time. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { SpeakerCluster, serviceObjects } from '../sim/speaker-node-cluster.ts'
+import { PlainMember, ranking } from '../sim/speaker-node-plain.ts'
+
+const NODES = ['node0', 'node1']
+const IP = '10.20.0.1'
+const [FIRST = '', SECOND = ''] = ranking(NODES, IP)
+const TERMINATING = { ready: false, serving: true, terminating: true }
+
+/** Puts a Service with policy Local, whose endpoint on FIRST has these conditions, and whose endpoint on SECOND is ready. */
+function putService(cluster: SpeakerCluster, name: string, conditions: Readonly<Record<string, boolean>>): void {
+  const [service, slice] = serviceObjects(IP, { 'metallb.io/allow-shared-ip': 'key' }, { isLocal: true })
+  assert.ok(service && slice)
+  const endpoints = [
+    { addresses: ['10.1.0.1'], nodeName: FIRST, conditions },
+    { addresses: ['10.1.0.2'], nodeName: SECOND, conditions: { ready: true } },
+  ]
+  const labels = { 'kubernetes.io/service-name': name }
+  cluster.api.put({ ...service, metadata: { ...service.metadata, name } })
+  cluster.api.put({ ...slice, endpoints, metadata: { ...slice.metadata, name, labels } })
+}
+
+async function assertAnswering(cluster: SpeakerCluster, node: string): Promise<void> {
+  await cluster.advance(1_000)
+  assert.deepEqual(cluster.answering(IP), [node])
+}
+
+test('a shared address leaves a terminating Pod, also if one Service has publishNotReadyAddresses', async () => {
+  const cluster = await SpeakerCluster.of({ nodes: 2, services: 0 })
+  for (const name of ['tcp', 'udp']) putService(cluster, name, { ready: true })
+  await assertAnswering(cluster, FIRST)
+  putService(cluster, 'tcp', TERMINATING)
+  putService(cluster, 'udp', { ...TERMINATING, ready: true })
+  await assertAnswering(cluster, SECOND)
+})
+
+test("the election is MetalLB's while one of its speakers is in the memberlist", async () => {
+  const cluster = new SpeakerCluster({ nodes: 3, services: 0 })
+  await cluster.start([{}, {}])
+  const metallb = await PlainMember.join(cluster, 2, new Uint8Array())
+  putService(cluster, 'web', TERMINATING)
+  await assertAnswering(cluster, FIRST)
+  await cluster.awaited(metallb.gossip.leave(1_000))
+  metallb.halt()
+  await assertAnswering(cluster, SECOND)
+})
+
+test("one speaker with --prefer-ready-endpoints=false makes all speakers use MetalLB's rule", async () => {
+  const cluster = new SpeakerCluster({ nodes: 3, services: 0 })
+  await cluster.start([{}, {}, { calm: { prefersReady: false } }])
+  putService(cluster, 'web', TERMINATING)
+  await assertAnswering(cluster, FIRST)
+  await cluster.terminate(cluster.node(2))
+  await assertAnswering(cluster, SECOND)
+})
