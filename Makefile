@@ -37,6 +37,7 @@ test-matrix: test-kernels ## Run make test-kernels, the cluster tests with each 
 	  echo "Kubernetes $$minor"; METALLB_KUBERNETES=$$minor node tools/test.ts kubernetes cluster cluster-long || exit 1; done
 	@LINK_OUTAGES=10 node --test test/lab/link-outage.long.test.ts
 	@METALLB_PROBE_ROUNDS=20 node --test test/interop/neighbors.long.test.ts
+	@ROLLING_UPDATES=20 node --test test/cluster-whole/connections.long.test.ts
 	@METALLB_HELM=3 node --test --test-concurrency=1 test/build/chart.test.ts test/cluster-whole/chart.long.test.ts
 	@for major in 3 4; do for old in 0.13.12 0.14.9 0.15.3 0.16.1; do \
 	  echo "Helm $$major, MetalLB $$old"; \

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // A server for connections that stay open, on port 8080. It answers whatever it reads with a line: its node, and the
 // address of the client as it sees it. After SIGTERM it serves for two more seconds, and then says "bye" to all clients.
+// ACCEPT_SECONDS replaces these two seconds. With DRAIN_SECONDS it closes its listener after them, and serves the open
+// connections for that much longer.
 #define _GNU_SOURCE
 #include <arpa/inet.h>
 #include <signal.h>
@@ -11,11 +13,21 @@
 #include <unistd.h>
 
 enum { MOST_SOCKETS = 1000, MOST_EVENTS = 64 };
-static volatile sig_atomic_t is_over;
+static volatile sig_atomic_t is_over, is_draining;
+static unsigned accept_seconds, drain_seconds;
 
 static void on_signal(int signal) {
-  if (signal == SIGTERM) alarm(2);
-  else is_over = 1;
+  if (signal == SIGTERM) alarm(accept_seconds);
+  else if (is_draining || drain_seconds == 0) is_over = 1;
+  else {
+    is_draining = 1;
+    alarm(drain_seconds);
+  }
+}
+
+static unsigned read_seconds(const char *variable, unsigned initial) {
+  const char *value = getenv(variable);
+  return value ? (unsigned)atoi(value) : initial;
 }
 
 static void answer(int client, const char *node) {
@@ -27,6 +39,8 @@ static void answer(int client, const char *node) {
 }
 
 int main(void) {
+  accept_seconds = read_seconds("ACCEPT_SECONDS", 2);
+  drain_seconds = read_seconds("DRAIN_SECONDS", 0);
   signal(SIGTERM, on_signal);
   signal(SIGALRM, on_signal);
   signal(SIGPIPE, SIG_IGN);
@@ -41,6 +55,10 @@ int main(void) {
   epoll_ctl(poller, EPOLL_CTL_ADD, listener, events);
   int last = poller;
   while (!is_over) {
+    if (is_draining && listener >= 0) {
+      close(listener);
+      listener = -1;
+    }
     int count = epoll_wait(poller, events, MOST_EVENTS, 100);
     for (int at = 0; at < count; at++) {
       if (events[at].data.fd != listener) {

@@ -22,7 +22,16 @@ const ENDPOINTS: readonly (readonly [string, unknown, readonly Endpoint[]])[] = 
   ['ready', [{ ...one, conditions: { ready: true } }], [endpoint()]],
   ['readiness null', [{ ...one, conditions: { ready: null } }], [endpoint()]],
   ['not ready', [{ ...one, conditions: { ready: false } }], [endpoint({ canServe: false })]],
-  ['not ready but serving', [{ ...one, conditions: { ready: false, serving: true, terminating: true } }], [endpoint()]],
+  [
+    'not ready but serving',
+    [{ ...one, conditions: { ready: false, serving: true, terminating: true } }],
+    [endpoint({ isTerminating: true })],
+  ],
+  [
+    'terminating with publishNotReadyAddresses',
+    [{ ...one, conditions: { ready: true, terminating: true } }],
+    [endpoint({ isTerminating: true })],
+  ],
   ['ready and not serving', [{ ...one, conditions: { ready: true, serving: false } }], [endpoint()]],
   ['no node', [{ addresses: ['a'] }], [endpoint({ nodeName: null })]],
   ['no addresses', [{ nodeName: 'n1' }], [endpoint({ addresses: 0 })]],

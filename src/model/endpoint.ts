@@ -5,8 +5,14 @@ import { ObjectProblems, Section } from './read.ts'
 /** One endpoint of an EndpointSlice, with the fields that matter for announcements. */
 export type Endpoint = Readonly<{
   nodeName: string | null
-  /** conditions.ready is true or absent, or conditions.serving is true; conditions.terminating is ignored. */
+  /** conditions.ready is true or absent, or conditions.serving is true. */
   canServe: boolean
+  /**
+   * It can serve, but its Pod is shutting down: conditions.terminating is true, or it is serving without being ready. With
+   * publishNotReadyAddresses such an endpoint stays ready. It counts as terminating all the same, because Services that share
+   * an address must elect the same node whether or not they set that field.
+   */
+  isTerminating?: true
   /** The number of its addresses; BGP needs at least one. */
   addresses: number
 }>
@@ -30,8 +36,10 @@ function parseEndpoint(value: unknown, object: KubeObject): Endpoint | null {
   const flaws = new ObjectProblems(refOf(object))
   const endpoint = new Section(value ?? 'nothing', 'endpoints[]', flaws)
   const conditions = endpoint.section('conditions')
-  const canServe = (conditions.boolean('ready') ?? true) || (conditions.boolean('serving') ?? false)
+  const isReady = conditions.boolean('ready') ?? true
+  const canServe = isReady || (conditions.boolean('serving') ?? false)
+  const isTerminating = canServe && (!isReady || conditions.boolean('terminating') === true)
   const nodeName = endpoint.string('nodeName') || null
   const addresses = endpoint.strings('addresses').length
-  return flaws.problems.length === 0 ? { nodeName, canServe, addresses } : null
+  return flaws.problems.length === 0 ? { nodeName, canServe, addresses, ...(isTerminating && { isTerminating }) } : null
 }

@@ -16,6 +16,7 @@ import { failsGate, type HeldAddresses, holdingOf } from './eligibility.ts'
 import { gateOf } from './gate.ts'
 import { ALL_NODES } from './grounds.ts'
 import { type Silence, silence } from './silence.ts'
+import { findTerminatingNodes } from './terminating.ts'
 import type { Site, World } from './world.ts'
 
 export type { PeerRoute } from '../bgp/rib-offers.ts'
@@ -109,8 +110,9 @@ function unfit({ world, node }: Site): Silence | null {
 }
 
 /**
- * A node that fails the health check of a Service, or is about to leave, announces it only if no better node can:
- * neither ever takes the last route away. A leaving node still serves, so it is better than one that fails.
+ * A node that has only terminating endpoints, fails the health check of a Service, or is about to leave, announces it only
+ * if no better node can: none of these ever takes the last route away. A leaving node still serves, so it is better than
+ * one that fails. Terminating endpoints weigh most, because the health check notices them seconds later.
  */
 function outdone(
   service: AnnouncedService,
@@ -126,7 +128,9 @@ function outdone(
   const { model, speakers, draining = false } = world
   const gate = gateOf(service)
   const leavingOf = (name: string) => (draining && name === node ? null : whyLeaving(name, world))
-  const flawsOf = (name: string) => (gate && failsGate(name, gate, world) ? 2 : 0) + (leavingOf(name) ? 1 : 0)
+  const terminating = findTerminatingNodes(service, endpoints, world)
+  const flawsOf = (name: string) =>
+    (terminating.has(name) ? 4 : 0) + (gate && failsGate(name, gate, world) ? 2 : 0) + (leavingOf(name) ? 1 : 0)
   const flaws = flawsOf(node)
   if (flaws === 0) return null
   restsOn?.(ALL_NODES)
@@ -145,6 +149,12 @@ function outdone(
   if (!speakers.values().some(isBetter)) return null
   const leaving = leavingOf(node)
   if (leaving) return silence('nodeLeaving', `node ${node} is ${leaving}, and others announce ${service.key}`)
+  if (terminating.has(node)) {
+    return silence(
+      'noLocalEndpoints',
+      `node ${node} has only terminating endpoints, and others announce ${service.key}`,
+    )
+  }
   const message = `node ${node} fails the health check of ${service.key} on port ${gate?.port}, which others pass`
   return silence('healthCheckFailing', message)
 }

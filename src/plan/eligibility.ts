@@ -14,6 +14,7 @@ import { list, quote } from '../model/wording.ts'
 import { type Gate, gateKey, gateOf } from './gate.ts'
 import { filterUnusable, listProtocols } from './interfaces.ts'
 import { type Silence, type SilenceReason, silence } from './silence.ts'
+import { findTerminatingNodes } from './terminating.ts'
 import type { World } from './world.ts'
 
 /** The addresses of a Service, all from one pool, by canonical text in the order of its status. `ip` is the first. */
@@ -56,6 +57,8 @@ export type Qualification = Readonly<{
   ads: readonly L2Advertisement[]
   /** Nodes with an endpoint that can serve; null: the location does not matter (policy Cluster). */
   serving: ReadonlySet<string> | null
+  /** Those of `serving` that have only terminating endpoints. */
+  terminating: ReadonlySet<string>
   /** The health check of this Service, which each node runs on itself; null: there is none. */
   gate: Gate | null
   /** Whether a node has an address in the network of the Service's address; null: that does not count. */
@@ -79,7 +82,15 @@ export function qualify(
   const protocols = [...holding.ips.keys()].map(protocolOf)
   // A single-stack and a dual-stack Service can share an address, so both go by the families of their pool.
   const wanted = hasAnnotation(service, 'allow-shared-ip') ? listProtocols(holding.pool) : protocols
-  const from = { world, ads, isInNetwork, protocols, preferredProtocols: world.hasOlderSpeaker ? [] : wanted }
+  const terminating = findTerminatingNodes(service, endpoints, world)
+  const from = {
+    world,
+    ads,
+    terminating,
+    isInNetwork,
+    protocols,
+    preferredProtocols: world.hasOlderSpeaker ? [] : wanted,
+  }
   if (service.externalTrafficPolicy === 'Cluster') return { ...from, serving: null, gate }
   const serving = new Set<string>()
   for (const { canServe, nodeName } of endpoints) if (canServe && nodeName !== null) serving.add(nodeName)
@@ -113,14 +124,16 @@ function withoutWaiting(nodes: string[], { seniority, drained }: World): string[
 }
 
 /**
- * What makes a node a later choice, as a number. From the heaviest to the lightest: it is outside the network, it cannot
- * answer for one address family, it fails the health check.
+ * What makes a node a later choice, as a number. From the heaviest to the lightest: it is outside the network, it has only
+ * terminating endpoints, it cannot answer for one address family, it fails the health check. The health check comes last
+ * because it lags: for some seconds it still passes beside a terminating Pod, and still fails beside a new one.
  */
 export function shortcomingsOf(qualification: Qualification): (node: string) => number {
-  const { gate, world, isInNetwork } = qualification
+  const { gate, world, isInNetwork, terminating } = qualification
   const failing = gate ? world.failing?.get(gateKey(gate)) : undefined
   return (node) =>
     (isInNetwork?.(node) === false ? 8 : 0) +
+    (terminating.has(node) ? 4 : 0) +
     (lacksProtocol(node, qualification) ? 2 : 0) +
     (failing?.has(node) ? 1 : 0)
 }

@@ -222,8 +222,9 @@ function behind(ahead: string, fact: string, { node, contest }: Readonly<{ node:
 
 /** Why `node`, which could answer, is a later choice than `owner`; null: only by the order of the election. */
 function drawbackOf(node: string, owner: string, contest: Contest): string | null {
-  const { world, isInNetwork, preferredProtocols } = contest
+  const { world, isInNetwork, terminating, preferredProtocols } = contest
   if (isInNetwork?.(owner) && !isInNetwork(node)) return 'has no address in that network on an interface with a carrier'
+  if (terminating.has(node) && !terminating.has(owner)) return 'has only terminating endpoints'
   if (lacksProtocol(node, contest) && !lacksProtocol(owner, contest))
     return `cannot answer for both address families (${explainUnusable(node, preferredProtocols, contest)})`
   if (world.drained?.has(node)) return 'is drained'

@@ -14,6 +14,8 @@ type Sketch = Readonly<{
   drained?: readonly number[]
   /** With these the policy is Local. */
   pods?: readonly number[]
+  /** Those of `pods` that are terminating. */
+  terminating?: readonly number[]
   bare?: readonly number[]
   elsewhere?: readonly number[]
   routed?: true
@@ -25,6 +27,7 @@ function askedBy({
   owners = [],
   drained = [],
   pods,
+  terminating = [],
   bare = [],
   elsewhere = [],
   routed,
@@ -39,7 +42,7 @@ function askedBy({
       : { name, address: { family: 'ipv4', bits: BigInt(at) } as const, asksOn: !bare.includes(at) }
   })
   const segment = new NodeSegment(linked, (name) => named(drained).includes(name))
-  const answers = !routed && me === (pods ?? [...names.keys()]).find((at) => !drained.includes(at))
+  const answers = !routed && me === (pods ?? [...names.keys()]).find((at) => ![...drained, ...terminating].includes(at))
   const site = {
     world: now,
     node: names[me] ?? '',
@@ -48,7 +51,11 @@ function askedBy({
     answers,
   }
   const asked = service({ externalTrafficPolicy: pods ? 'Local' : 'Cluster' })
-  const [search] = planSearch(asked, named(pods ?? [0]).map(ready), site).searches
+  const endpoints = (pods ?? [0]).map((at) => ({
+    ...ready(names[at] ?? ''),
+    ...(terminating.includes(at) && { isTerminating: true as const }),
+  }))
+  const [search] = planSearch(asked, endpoints, site).searches
   return search?.ask.map(({ name }) => names.indexOf(name)) ?? []
 }
 
@@ -62,6 +69,11 @@ const CASES: readonly (readonly [string, Sketch, readonly number[]])[] = [
   ['and the others ask nobody', { me: 8, nodes: 1000 }, []],
   ['Local: only nodes with Pods are asked', { me: 3, pods: [3, 11, 17], owners: [5] }, [11, 11, 17]],
   ['Local: a single Pod leaves nobody to ask', { me: 3, pods: [3] }, []],
+  [
+    'Local: the node of a terminating Pod stays a target',
+    { me: 17, pods: [3, 17], terminating: [3], owners: [3] },
+    [3, 3, 3],
+  ],
   ['a node without the program is asked last', { me: 0, owners: [1], bare: [1] }, [2, 2, 1]],
   ['or at once, if there is no other', { me: 0, nodes: 2, bare: [1] }, [1, 1, 1]],
   ['a node in another network is not asked', { me: 0, owners: [1], elsewhere: [1, 2] }, [3, 3, 4]],
@@ -69,6 +81,11 @@ const CASES: readonly (readonly [string, Sketch, readonly number[]])[] = [
   ['BGP: a node without the program ends the ring', { me: 3, nodes: 4, routed: true, bare: [0] }, [1, 1, 0]],
   ['BGP, Local: the ring of the nodes with Pods', { me: 9, routed: true, pods: [2, 9, 20] }, [20, 20, 20]],
   ['BGP: among many, the nodes beside this one', { me: 10, routed: true }, [9, 12, 7]],
+  [
+    'BGP, Local: a terminating Pod stays a target among many',
+    { me: 3, routed: true, pods: [1, 2, 3, 4, 5, 6, 7], terminating: [7] },
+    [2, 5, 7],
+  ],
   ['BGP: and last a drained one', { me: 10, routed: true, drained: [9] }, [8, 12, 9]],
 ]
 for (const [name, sketch, expected] of CASES) {

@@ -18,6 +18,7 @@ import { holdingOf } from './eligibility.ts'
 import { ALL_NODES, findAround } from './grounds.ts'
 import { surveyL2 } from './l2.ts'
 import type { NodeSegment, SegmentNode } from './segment.ts'
+import { findTerminatingNodes } from './terminating.ts'
 import type { Site, World } from './world.ts'
 
 /** The most nodes that see a packet, the first one included. */
@@ -70,7 +71,8 @@ export function planSearch(service: AnnouncedService, endpoints: readonly Endpoi
     const able = pods ? segment.among(pods.values().filter(isSelected)) : segment.selectedBy(l2, bgp, isBarred)
     const inSegment = (names: readonly string[]) => names.flatMap((name) => segment.get(name) ?? [])
     const ranked = () => inSegment(rankingOf({ ...ballot, candidates: able.map(({ name }) => name) }))
-    const scene = { me, segment, able, owners: inSegment(owners), ranked }
+    const terminating = inSegment([...findTerminatingNodes(service, endpoints, world)].filter(isSelected))
+    const scene = { me, segment, able, terminating, owners: inSegment(owners), ranked }
     return { ip, ask: bgp.length > 0 ? askByBgp(scene) : askOnLayer2(scene) }
   })
   return { searches, owners }
@@ -110,6 +112,8 @@ type Scene = Readonly<{
   segment: NodeSegment
   /** The nodes that may announce the Service, also if they are drained or their speaker is away. */
   able: Nodes
+  /** Those of them that have only terminating endpoints, which still drain their connections. */
+  terminating: Nodes
   /** The nodes that have answered on Layer 2 and may still have connections, the latest first. */
   owners: Nodes
   /** The able nodes in the order of the election, whoever is drained. */
@@ -130,8 +134,11 @@ function askOnLayer2({ me, able, owners, ranked }: Scene): Nodes {
   )
 }
 
-function askByBgp({ me, segment, able, owners }: Scene): Nodes {
-  const row = able.length <= MOST_TRIES ? able : segment.staying(able)
+function askByBgp({ me, segment, able, terminating, owners }: Scene): Nodes {
+  // Nodes with only terminating endpoints have withdrawn their routes, unless no node has a ready one.
+  const withdrawn = terminating.length < able.length ? terminating : []
+  const routed = (nodes: Nodes) => (withdrawn.length === 0 ? nodes : nodes.filter((node) => !withdrawn.includes(node)))
+  const row = able.length <= MOST_TRIES ? able : routed(segment.staying(able))
   const place = placeIn(row, me, segment)
   const isOther = (node: SegmentNode | undefined): node is SegmentNode => node !== undefined && node !== me
   if (row === able) {
@@ -139,7 +146,9 @@ function askByBgp({ me, segment, able, owners }: Scene): Nodes {
     return passes(ring, () => [0, 0, 0])
   }
   const beside = (steps: number) => row.at((place + steps) % row.length)
-  const leaver = segment.leaving.values().find((node) => node !== me && able[placeIn(able, node, segment)] === node)
+  const leaver =
+    withdrawn.find(isOther) ??
+    segment.leaving.values().find((node) => node !== me && able[placeIn(able, node, segment)] === node)
   // Seen from the node at which the packet arrived: one to the left, one to the right, and two to the left.
   return passes([beside(-1), beside(2), leaver ?? owners.find(isOther) ?? beside(-3)].filter(isOther), () => [0, 1, 2])
 }

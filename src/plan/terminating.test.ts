@@ -37,7 +37,12 @@ const CASES: readonly Case[] = [
   { name: "MetalLB's rule is in force", cluster: { treatsTerminatingAsReady: true }, layer2: B, bgp: [B, C] },
   { name: 'the ready node has no speaker', cluster: { speakers: new Set([A, B]) }, layer2: B, bgp: [B] },
   { name: 'the ready node is not selected', sketch: { l2: [l2Ad([B])], bgp: [bgpAd([B])] }, layer2: B, bgp: [B] },
-  { name: 'the ready node is excluded', sketch: { nodes: [node(B), node(C, { excluded: true })] }, layer2: B, bgp: [B] },
+  {
+    name: 'the ready node is excluded',
+    sketch: { nodes: [node(B), node(C, { excluded: true })] },
+    layer2: B,
+    bgp: [B],
+  },
   { name: 'the ready node has no BGP peer', sketch: { peers: [peer('tor', [B])] }, layer2: C, bgp: [B] },
   { name: 'the ready node has no BGP session', cluster: { unheard: new Set([C]) }, layer2: C, bgp: [B, C] },
   { name: 'the ready node is outside the network', cluster: { networks: OUTSIDE }, layer2: B, bgp: [C] },
@@ -49,7 +54,12 @@ const CASES: readonly Case[] = [
     layer2: C,
     bgp: [C],
   },
-  { name: 'the terminating node is preferred', sketch: { l2: [l2Ad(NODES, { scores: new Map([[B, 100]]) })] }, layer2: C, bgp: [C] },
+  {
+    name: 'the terminating node is preferred',
+    sketch: { l2: [l2Ad(NODES, { scores: new Map([[B, 100]]) })] },
+    layer2: C,
+    bgp: [C],
+  },
 ]
 
 function planAll({ endpoints = [terminating(B), ready(C)], ...given }: Omit<Case, 'name' | 'layer2' | 'bgp'>) {
@@ -65,12 +75,14 @@ function planAll({ endpoints = [terminating(B), ready(C)], ...given }: Omit<Case
 for (const { name, layer2, bgp, ...given } of CASES) {
   test(`planL2 and planBgp with terminating endpoints: ${name}`, () => {
     const plans = planAll(given)
-    const listAnnouncers = (protocol: 'layer2' | 'bgp') => plans.flatMap((one) => (one[protocol].announce ? one.name : []))
+    const listAnnouncers = (protocol: 'layer2' | 'bgp') =>
+      plans.flatMap((one) => (one[protocol].announce ? one.name : []))
     assert.deepEqual({ layer2: listAnnouncers('layer2'), bgp: listAnnouncers('bgp') }, { layer2: [layer2], bgp })
   })
 }
 
 test('planL2 and planBgp say that a node has only terminating endpoints', () => {
   const { layer2, bgp } = planAll({})[1] ?? assert.fail()
-  for (const plan of [layer2, bgp]) assert.match(plan.announce ? '' : plan.message, /node-b has only terminating endpoints/)
+  for (const plan of [layer2, bgp])
+    assert.match(plan.announce ? '' : plan.message, /node-b has only terminating endpoints/)
 })

@@ -49,6 +49,11 @@ export type World = Readonly<{
    * speakers must elect the same node, so these count for none.
    */
   hasOlderSpeaker?: boolean
+  /**
+   * MetalLB's rule is in force: a terminating endpoint that still serves counts like a ready one. All speakers must elect the
+   * same node, so this holds while any member is MetalLB's speaker or runs with --prefer-ready-endpoints=false.
+   */
+  treatsTerminatingAsReady?: boolean
   /** Nodes whose speaker is alive but cannot answer on Layer 2; absent: none. */
   mute?: ReadonlySet<string>
   /**

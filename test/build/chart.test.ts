@@ -37,6 +37,14 @@ test('the values of speaker.layer2 become flags, and a wrong failback is refused
   assert.throws(() => withLayer2('failback: never'), /failback/)
 })
 
+const withPreferReady = (value: string) =>
+  render(`{speaker: {preferReadyEndpoints: ${value}}}`, '--show-only', 'templates/speaker.yaml')
+
+test('speaker.preferReadyEndpoints becomes a flag only if it is false', () => {
+  assert.match(withPreferReady('false'), /- --prefer-ready-endpoints=false\n/)
+  assert.doesNotMatch(withPreferReady('null'), /prefer-ready-endpoints/)
+})
+
 test('helm lint has no complaint', () => {
   assert.match(helm(['lint', '--strict', CHART]), /1 chart\(s\) linted, 0 chart\(s\) failed/)
 })

@@ -9,6 +9,7 @@ import { PATIENCE_MS } from '../../lab/whole-cluster/scene.ts'
 import type { BrokenConnection } from './connections-client.ts'
 import { RandomEvents } from './connections-events.ts'
 import { type ConnectionScene, helm, openConnectionScene, rollOut } from './connections-scene.ts'
+import { assertRollingUpdates } from './rolling-updates.ts'
 
 const SEEDS = Number(process.argv[2])
 const CONNECTIONS = 1000
@@ -84,6 +85,10 @@ test('status counts the connections that were found, and explain says how', asyn
   await pluginSays(/kept for TCP: a node asks the former owners/, 'explain', 'service', 'default/lan-local')
 })
 
+test('with connection forwarding, rolling updates refuse and break no connection', async (t) => {
+  await assertRollingUpdates(t, scene, { updates: 2, keepsConnections: true })
+})
+
 test('an upgrade replaces all speakers', async (t) => {
   assertNone(await brokenBy(t, () => rollOut(scene, 'speaker.logLevel=warn')))
 })
@@ -99,6 +104,10 @@ test('30 events without the search', async (t) => {
   const events = new RandomEvents(scene, 1, ['speaker'])
   const broken = await brokenBy(t, () => events.play(), { events })
   assert.ok(broken.length > CONNECTIONS / 10, 'the events move too few connections to show anything')
+})
+
+test('without connection forwarding, a rolling update refuses no connection', async (t) => {
+  await assertRollingUpdates(t, scene, { updates: 1, keepsConnections: false })
 })
 
 test('switched on under routed connections', async (t) => {

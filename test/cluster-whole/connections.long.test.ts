@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Open connections on a whole cluster with the real kube-proxy. CONNECTION_SEEDS: the seeds for each of its modes. */
+/**
+ * Open connections on a whole cluster with the real kube-proxy. CONNECTION_SEEDS: the seeds for each of its modes.
+ * ROLLING_UPDATES: run only rolling updates instead, so many with and without connection forwarding.
+ */
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
@@ -8,7 +11,9 @@ import { runScript } from '../lab/failover-sandbox.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const SEEDS = Number(process.env['CONNECTION_SEEDS'] ?? 2)
-const LIMIT_MS = 600_000 + SEEDS * 240_000
+const UPDATES = Number(process.env['ROLLING_UPDATES'] ?? 0)
+const [SCRIPT, COUNT] = UPDATES > 0 ? ['rolling-updates-cases.ts', UPDATES] : ['connections-cases.ts', SEEDS]
+const LIMIT_MS = 700_000 + (UPDATES > 0 ? UPDATES * 60_000 : SEEDS * 240_000)
 
 /** A sandbox has no way out, by which anything that is missing could come. */
 before(() => {
@@ -18,12 +23,9 @@ before(() => {
 })
 after(() => removeCgroups())
 
-test('open connections on a whole cluster (connections-cases.ts, in a sandbox)', {
+test(`open connections on a whole cluster (${SCRIPT}, in a sandbox)`, {
   timeout: LIMIT_MS + 10_000,
 }, async (t) => {
-  const said = await runScript(
-    ['--test-force-exit', join(import.meta.dirname, 'connections-cases.ts'), String(SEEDS)],
-    LIMIT_MS,
-  )
-  for (const line of said.split('\n')) if (line.includes(' answers, ')) t.diagnostic(line.trim())
+  const said = await runScript(['--test-force-exit', join(import.meta.dirname, SCRIPT), String(COUNT)], LIMIT_MS)
+  for (const line of said.split('\n')) if (/ answers, | rolling updates, /.test(line)) t.diagnostic(line.trim())
 })

@@ -67,6 +67,12 @@ export const BGP_RULES = [
       'if (false) {',
     ],
     [
+      'ready-first',
+      'externalTrafficPolicy Local: a node with only terminating endpoints announces nothing that a ready one can',
+      '(terminating.has(name) ? 4 : 0)',
+      '0',
+    ],
+    [
       'endpoint-needed',
       'nobody announces a Service without an endpoint that can serve',
       'return serving.length > 0 ? null :',

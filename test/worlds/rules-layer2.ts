@@ -106,6 +106,12 @@ export const LAYER2_RULES = [
       'if (nodeName !== null)',
     ],
     [
+      'ready-first',
+      'externalTrafficPolicy Local: nodes with a ready endpoint come before those with only terminating ones',
+      '(terminating.has(node) ? 4 : 0)',
+      '0',
+    ],
+    [
       'cluster-anywhere',
       'externalTrafficPolicy Cluster: it does not matter where endpoints are',
       "if (service.externalTrafficPolicy === 'Cluster') return { ...from, serving: null, gate }",
@@ -172,7 +178,12 @@ export const LAYER2_RULES = [
     ],
   ]),
   ...rulesIn('endpoint', 'src/model/endpoint.ts', [
-    ['ready-unset', 'an endpoint that does not say whether it is ready can serve', '?? true)', '?? false)'],
+    [
+      'ready-unset',
+      'an endpoint that does not say whether it is ready can serve',
+      "('ready') ?? true",
+      "('ready') ?? false",
+    ],
     [
       'serving-unready',
       'an endpoint that serves but is not ready can serve',
@@ -181,7 +192,7 @@ export const LAYER2_RULES = [
     ],
     [
       'terminating-ready',
-      'that it is terminating does not matter',
+      'a terminating endpoint that is ready can serve',
       " || (conditions.boolean('serving') ?? false)",
       " && !(conditions.boolean('terminating') ?? false)",
     ],

@@ -237,6 +237,9 @@ speaker:
       - ^nerdctl.*
   # Also announce from nodes that are excluded from external load balancers.
   ignoreExcludeLB: false
+  # With externalTrafficPolicy Local, move an address away from a node as soon as its Pods terminate. `false` is MetalLB's
+  # rule, which keeps their open connections but lets them refuse new ones (docs/guides/rolling-updates.md).
+  preferReadyEndpoints: true
   # Which node answers for a Layer 2 address (docs/guides/layer2.md). Each counts only while all speakers have it.
   layer2:
     # When a node that comes back takes its addresses again: immediate, a duration such as 10m, or manual.

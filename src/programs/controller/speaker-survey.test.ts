@@ -66,6 +66,19 @@ test('which speakers drain a cordoned node is read from the arguments of their P
   )
 })
 
+test("SpeakerSurvey finds the speakers that have MetalLB's rule for terminating endpoints", async () => {
+  const ours = (name: string, args: readonly string[]) => ({
+    ...pod(name, { ...OURS, ...CHART }),
+    spec: { nodeName: name, containers: [{ name: 'speaker', args }] },
+  })
+  const pods = [ours('default', []), ours('flag', ['--prefer-ready-endpoints=false']), pod('metallb', CHART)]
+  const running = await survey(pods, []).speakers.running()
+  assert.deepEqual(
+    [...running].flatMap(([name, one]) => (one.treatsTerminatingAsReady ? name : [])),
+    ['flag', 'metallb'],
+  )
+})
+
 test('what a speaker reports about its interfaces is kept with it, up to a length', async () => {
   const conditions = ['noCarrier', 'mtuDiffers'].map((code) => ({
     type: `metallb.io/${code}`,

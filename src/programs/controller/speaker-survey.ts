@@ -7,13 +7,14 @@ import { CONFIGURATION_STATES, PODS, pathOf, type Resource } from '../../kube/re
 import { Slices } from '../../kube/slices.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { fieldAt, listAt, textAt } from '../../lib/unchecked.ts'
-import { isSpeakerPod } from '../daemon/speaker-pods.ts'
+import { isSpeakerPod, metallbSpeakerNodes } from '../daemon/speaker-pods.ts'
 
 /** All calls within this time share one answer: thousands of Services can become silent at once. */
 const FRESH_MS = 10_000
 const SPEAKER = 'speaker'
 const RUNNING = 'Running'
 const EVEN_SPREAD = '--l2-even-spread'
+const METALLB_ENDPOINT_RULE = '--prefer-ready-endpoints=false'
 const DRAIN_ON_CORDON = '--drain-on-cordon'
 
 export type SpeakerSurveyOptions = Readonly<{ api: KubeApi; namespace: string; clock: Clock }>
@@ -33,11 +34,12 @@ export type LinkFindings = Readonly<Partial<Record<(typeof LINK_CODES)[number], 
 /**
  * Running speakers, by node. `drainsOnCordon`: it runs with --drain-on-cordon, which only speakers have.
  * `calmFlag`: a flag by which another node than the first by the hash may answer. `links` is absent
- * if it reports nothing about its interfaces.
+ * if it reports nothing about its interfaces. `treatsTerminatingAsReady`: it is MetalLB's speaker, or runs with
+ * --prefer-ready-endpoints=false.
  */
 export type RunningSpeakers = ReadonlyMap<
   string,
-  Readonly<{ drainsOnCordon: boolean; calmFlag?: string; links?: LinkFindings }>
+  Readonly<{ drainsOnCordon: boolean; calmFlag?: string; treatsTerminatingAsReady?: true; links?: LinkFindings }>
 >
 
 type Survey = Readonly<{ running: RunningSpeakers; stalled: ReadonlyMap<string, string> }>
@@ -136,11 +138,18 @@ function stateOf(pod: unknown): string {
   return words.find((word) => word !== RUNNING && /^[A-Za-z]{1,40}$/.test(word)) ?? 'Pending'
 }
 
-function flagsOf(pod: unknown): Readonly<{ drainsOnCordon: boolean; calmFlag?: string }> {
+function flagsOf(
+  pod: unknown,
+): Readonly<{ drainsOnCordon: boolean; calmFlag?: string; treatsTerminatingAsReady?: true }> {
   const speaker = listAt(pod, 'spec', 'containers').find((one) => textAt(one, 'name') === SPEAKER)
   const args = listAt(speaker, 'args').map(String)
   const isOn = (flag: string) => args.includes(flag) || args.includes(`${flag}=true`)
   const waits = args.some((arg) => /^--l2-failback=(?!immediate)/.test(arg))
+  const hasMetallbRule = args.includes(METALLB_ENDPOINT_RULE) || metallbSpeakerNodes([pod]).length > 0
   const calmFlag = isOn(EVEN_SPREAD) ? EVEN_SPREAD : waits && '--l2-failback'
-  return { drainsOnCordon: isOn(DRAIN_ON_CORDON), ...(calmFlag && { calmFlag }) }
+  return {
+    drainsOnCordon: isOn(DRAIN_ON_CORDON),
+    ...(calmFlag && { calmFlag }),
+    ...(hasMetallbRule && { treatsTerminatingAsReady: true }),
+  }
 }

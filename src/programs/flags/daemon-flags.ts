@@ -121,6 +121,10 @@ export const SPEAKER_FLAGS = {
     help: 'hand over what a node announces while it is cordoned, as with its annotation metallb.io/drain',
     initial: false,
   }),
+  'prefer-ready-endpoints': toggle({
+    help: 'with externalTrafficPolicy Local, announce from nodes with only terminating Pods as a last resort; false: treat them as ready, as MetalLB does',
+    initial: true,
+  }),
   'l2-failback': failbackTime({
     help: 'when a node that comes back takes its Layer 2 addresses again: immediate, after a duration, or manual',
   }),

@@ -175,12 +175,12 @@ class ServingTable {
     return first && !second ? first.alone : distinct.map(({ endpoint }) => endpoint)
   }
 
-  #share({ nodeName, canServe, addresses }: Endpoint): Shared {
-    const key = `${canServe ? 's' : '-'}${addresses > 0 ? 'a' : '-'}${nodeName === null ? '' : `/${nodeName}`}`
+  #share({ nodeName, canServe, isTerminating, addresses }: Endpoint): Shared {
+    const key = `${canServe ? 's' : '-'}${isTerminating ? 't' : '-'}${addresses > 0 ? 'a' : '-'}${nodeName === null ? '' : `/${nodeName}`}`
     const known = this.#shared.get(key)
     if (known) return known
     if (this.#shared.size >= MOST_SHARED) this.#shared.clear()
-    const endpoint = { nodeName, canServe, addresses: Math.min(addresses, 1) }
+    const endpoint = { nodeName, canServe, addresses: Math.min(addresses, 1), ...(isTerminating && { isTerminating }) }
     const shared = { endpoint, alone: [endpoint] }
     this.#shared.set(key, shared)
     return shared

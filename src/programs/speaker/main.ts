@@ -138,9 +138,20 @@ async function openParts(flags: SpeakerFlags, environment: Configured, log: Log)
   const common = { node, log, links, excludeInterfaces, drainOnCordon, probeSources }
   const probesAnyPort = flags['health-check-annotation']
   const calm = { failback: flags['l2-failback'], spreads: flags['l2-even-spread'] }
+  const prefersReady = flags['prefer-ready-endpoints']
   const refreshObjects = () => source.refresh()
   const membership =
-    config && (await openMembership({ ...common, ...opened, ...calm, config, discover, probesAnyPort, refreshObjects }))
+    config &&
+    (await openMembership({
+      ...common,
+      ...opened,
+      ...calm,
+      prefersReady,
+      config,
+      discover,
+      probesAnyPort,
+      refreshObjects,
+    }))
   const routing = await openPeering({ ...common, ...bgp, isRemoved, tookBareOpen })
   routing.onReadings(() => membership?.ring.say({ unheard: isUnheard([...routing.readings.peers()]) }))
   const conflicts = new Conflicts({ node, clock, log, isMember: (mac) => membership?.ring.hasMac(mac) ?? false })
@@ -151,6 +162,7 @@ async function openParts(flags: SpeakerFlags, environment: Configured, log: Log)
     source,
     responder,
     mute,
+    prefersReady,
     membership,
     routing,
     conflicts,

@@ -9,6 +9,7 @@ import { type BgpPlan, planBgp } from '../../plan/bgp.ts'
 import { type L2Plan, planL2, ticketOf } from '../../plan/l2.ts'
 import { planBgpDuringOutage, planL2DuringOutage } from '../../plan/link-outage.ts'
 import { EvenSpread } from '../../plan/spread.ts'
+import { findTerminatingNodes } from '../../plan/terminating.ts'
 import type { Site, World } from '../../plan/world.ts'
 import type { Catalog, Known } from './catalog.ts'
 
@@ -23,10 +24,19 @@ export class Planner {
   readonly #announcedBy = new Map<string, Model>()
   /** Services for which this node answers on Layer 2. */
   readonly #answered = new Set<string>()
+  readonly #terminating = new Set<string>()
   #spread: EvenSpread | undefined
 
   constructor(options: PlannerOptions) {
     this.#options = options
+  }
+
+  /**
+   * The Services with terminating endpoints. Their routes depend on which other nodes have a BGP session, which changes no
+   * other plan, so they are planned again after every change of the memberlist.
+   */
+  get terminating(): ReadonlySet<string> {
+    return this.#terminating
   }
 
   /** The even spread for a new world. It starts empty when it is switched on, and all Services are planned again then. */
@@ -68,12 +78,15 @@ export class Planner {
     else this.#answered.delete(key)
     if (announces(plans)) this.#announcedBy.set(key, world.model)
     else this.forget(key)
+    if (findTerminatingNodes(known.service, known.endpoints, world).size > 0) this.#terminating.add(key)
+    else this.#terminating.delete(key)
     return plans
   }
 
   /** The Service `namespace/name` is gone. */
   forget(key: string): void {
     this.#announcedBy.delete(key)
+    this.#terminating.delete(key)
     this.#answered.delete(key)
   }
 

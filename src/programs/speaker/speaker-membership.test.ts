@@ -247,6 +247,24 @@ test('the node that passes a health check has its first BGP session: only the Se
   await speaker.stop()
 })
 
+test('a change of BGP sessions on another node replans only the Services with terminating endpoints', async () => {
+  const endpoints = [{ addresses: ['10.0.0.1'], nodeName: 'iris1', conditions: { ready: false, serving: true } }]
+  const spec = { type: 'LoadBalancer', ports: [{ port: 80 }], externalTrafficPolicy: 'Local' }
+  const local = [
+    { ...slice('local'), endpoints },
+    { ...service('local', '10.20.30.3'), spec },
+  ]
+  const { speaker, started, planned, meet, joined } = await rig([...WORLD, ...local])
+  const metadata = { ...BARE, prefersReady: true }
+  joined()
+  await meet({ name: 'iris1', metadata }, { name: 'iris2', metadata })
+  await started
+  planned.length = 0
+  await meet({ name: 'iris1', metadata }, { name: 'iris2', metadata: { ...metadata, unheard: true } })
+  assert.deepEqual(planned, ['default/local'])
+  await speaker.stop()
+})
+
 test('what the one that is gone answered for is planned before the rest', async () => {
   const { api, speaker, started, planned, meet, joined } = await rig()
   for (let last = 2; last <= 9; last++) api.apply(slice(`web-${last}`), service(`web-${last}`, `10.20.30.${last}`))

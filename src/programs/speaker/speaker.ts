@@ -17,7 +17,7 @@ import { supervise } from '../../lib/supervise.ts'
 import { EXCLUDE_LABEL_CODES } from '../../model/codes.ts'
 import { FLEET_PERMITS } from '../../model/fleet.ts'
 import type { Model } from '../../model/model.ts'
-import { drainedNodes, ignoresExcludeLabel } from '../../model/node.ts'
+import { ignoresExcludeLabel } from '../../model/node.ts'
 import { list } from '../../model/wording.ts'
 import { heardBgp } from '../../plan/bgp.ts'
 import { gateOf } from '../../plan/gate.ts'
@@ -37,6 +37,7 @@ import type { Membership } from './ring/membership.ts'
 import { changedSince, type RingView } from './ring/ring-view.ts'
 import type { Routing } from './routers/routing.ts'
 import { questionsTo, type SpeakerView } from './speaker-view.ts'
+import { assumeMembers } from './without-memberlist.ts'
 
 export type SpeakerOptions = Readonly<{
   source: ObjectSource
@@ -55,6 +56,8 @@ export type SpeakerOptions = Readonly<{
   membership?: Membership | null
   /** This node cannot answer on Layer 2. A membership knows that by itself. */
   mute?: boolean
+  /** --prefer-ready-endpoints; unset: true. A membership knows that by itself. */
+  prefersReady?: boolean
   /** Reads the last valid configuration; null if there is none. Resolves soon, with or without an answer. */
   recall?: (() => Promise<string | null>) | undefined
   /** Without it nothing is announced by BGP. */
@@ -333,22 +336,17 @@ export class Speaker {
       before && this.#world && !wasStale && !rules ? this.#footing.touched(nodes, before, this.#world) : null
     // First the Services for which nobody may answer now.
     const first = this.#decisions.layer2.leftTo(nodes, touched)
-    const rechecked = this.#options.membership?.takeRechecked() ?? []
+    const rechecked = [...(this.#options.membership?.takeRechecked() ?? []), ...this.#planner.terminating]
     for (const keys of [first, rechecked, touched ?? this.#catalog.keys()]) for (const key of keys) this.#dirty.add(key)
     if (nodes.size > 0) for (const observer of this.#observers) observer.ringChanged?.()
   }
 
   #worldOf(model: Model): World | null {
-    const { node, membership, mute, routing, permits = new Set<string>() } = this.#options
+    const { membership, routing, permits = new Set<string>() } = this.#options
     const ignoreExcludeLabel = ignoresExcludeLabel(this.#options.ignoreExcludeLabel, model.nodes)
     const { mixedGates } = this.#catalog
     const own = { model, ignoreExcludeLabel, permits, mixedGates, draining: routing?.isDraining ?? false }
-    if (!membership) {
-      // Without a member list, nobody can tell when others have begun to answer, so only routes are drained.
-      const speakers = new Set(model.nodes.keys())
-      const drained = drainedNodes(model.nodes, { onCordon: this.#options.drainOnCordon })
-      return { ...own, speakers, interfaces: new Map(), mute: new Set(mute ? [node] : []), drained, unaware: speakers }
-    }
+    if (!membership) return { ...own, ...assumeMembers(model, this.#options) }
     const view = membership.view()
     this.#members = view
     return view && { ...own, ...view, spread: this.#planner.spreadIf(view.spreads) }

@@ -233,6 +233,7 @@ speaker.excludeInterfaces.names:
   - ^lxc.*
   - ^nerdctl.*
 speaker.ignoreExcludeLB: false
+speaker.preferReadyEndpoints: true
 speaker.layer2.failback: immediate
 speaker.layer2.evenSpread: false
 speaker.layer2.probes: true

@@ -318,6 +318,7 @@ speaker:
     enabled:
     names:
   ignoreExcludeLB:
+  preferReadyEndpoints:
   layer2:
     failback:
     evenSpread:

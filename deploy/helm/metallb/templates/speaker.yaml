@@ -60,6 +60,9 @@ spec:
             {{- if .ignoreExcludeLB }}
             - --ignore-exclude-lb
             {{- end }}
+            {{- if eq (toString .preferReadyEndpoints) "false" }}
+            - --prefer-ready-endpoints=false
+            {{- end }}
             {{- if ne ((.layer2).failback | default "immediate") "immediate" }}
             - --l2-failback={{ .layer2.failback }}
             {{- end }}

@@ -61,6 +61,7 @@ test('every option is read', () => {
     classes: ['x', 'y'],
     ignoreExcludeLabel: true,
     evenSpread: false,
+    prefersReady: true,
   })
 })
 

@@ -26,6 +26,7 @@ export type SimulateArguments = Readonly<{
   /** Null: not given, so the Nodes decide. */
   ignoreExcludeLabel: boolean | null
   evenSpread: boolean
+  prefersReady: boolean
 }>
 
 /** Throws a Fault that says what is wrong with the arguments. `values` are those of all `args`. */
@@ -48,6 +49,7 @@ export function parseArguments(values: Values<typeof SIMULATE_FLAGS>, args: read
     classes: values['lb-class'],
     ignoreExcludeLabel: values['ignore-exclude-lb'],
     evenSpread: values['l2-even-spread'],
+    prefersReady: values['prefer-ready-endpoints'],
   }
 }
 

@@ -30,6 +30,10 @@ export const SIMULATE_FLAGS = {
   'ignore-exclude-lb': optionalToggle({
     help: 'announce also from nodes labelled exclude-from-external-load-balancers',
   }),
+  'prefer-ready-endpoints': toggle({
+    help: 'put ready endpoints before terminating ones, as speakers with this flag do',
+    initial: true,
+  }),
   'l2-even-spread': toggle({ help: 'choose Layer 2 owners as speakers with this flag do', initial: false }),
 }
 

@@ -38,7 +38,14 @@ export type SimulationStep = Readonly<{ objects: ManifestObjects; deletions: rea
 
 export type Settings = Pick<
   SimulateArguments,
-  'namespace' | 'classes' | 'speakers' | 'interfaces' | 'networks' | 'ignoreExcludeLabel' | 'evenSpread'
+  | 'namespace'
+  | 'classes'
+  | 'speakers'
+  | 'interfaces'
+  | 'networks'
+  | 'ignoreExcludeLabel'
+  | 'evenSpread'
+  | 'prefersReady'
 >
 
 /** Services of type LoadBalancer, by namespace and name, and what becomes of each. */
@@ -131,6 +138,7 @@ function sceneOf(cluster: Cluster, { model, assignment, settings }: Decided): Sc
     interfaces,
     networks: new NodeNetworks(settings.networks),
     ignoreExcludeLabel: ignoresExcludeLabel(settings.ignoreExcludeLabel, model.nodes),
+    treatsTerminatingAsReady: !settings.prefersReady,
     drained: drainedNodes(model.nodes),
   }
   return { services, announcements: new Announcements(cluster, { world, speakers, evenSpread }, sorted) }

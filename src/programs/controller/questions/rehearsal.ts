@@ -137,6 +137,7 @@ export function worldOf(model: Model, speakers: RunningSpeakers | null): World {
     speakers: new Set(there.map(({ name }) => name)),
     interfaces: new Map(),
     ignoreExcludeLabel: ignoresExcludeLabel(null, model.nodes),
+    treatsTerminatingAsReady: speakers?.values().some((one) => one.treatsTerminatingAsReady) ?? false,
     drained: new Set(drained.map(({ name }) => name)),
   }
 }

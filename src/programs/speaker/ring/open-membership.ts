@@ -53,6 +53,8 @@ export type MembershipOptions = Readonly<{
   failback?: FailbackTime
   /** --l2-even-spread */
   spreads?: boolean
+  /** --prefer-ready-endpoints; unset: true. */
+  prefersReady?: boolean
   log: Log
   /** While there are other members, it answers only as long as this program runs normally. */
   responder: Responder
@@ -121,7 +123,7 @@ export async function openMembership(options: MembershipOptions): Promise<OpenMe
   responder.onConflict(({ mac }) => {
     if (linkMonitor.isDetectionSuspended && ring.hasMac(mac)) linkMonitor.reportTakeover()
   })
-  ring.say({ spreads: options.spreads ?? false })
+  ring.say({ spreads: options.spreads ?? false, prefersReady: options.prefersReady ?? true })
   log.info('the ring of speakers is set up', { event: 'ringSettings', details: ringSettings(config) })
   const localOnes = () => localLinks(links.list(), excludeInterfaces)
   const lookout = new Lookout({

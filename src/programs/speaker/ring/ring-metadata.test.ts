@@ -36,6 +36,7 @@ const VECTORS: [string, Partial<Metadata>, string][] = [
   ['it is mute on Layer 2', { announces: true, mute: true }, '4d6201 01 0001 05 03 0002 0000'],
   ['it is drained', { announces: true, drained: true }, '4d6201 01 0001 09 03 0002 0000'],
   ['no router hears it', { announces: true, unheard: true }, '4d6201 01 0001 11 03 0002 0000'],
+  ['it prefers ready endpoints', { prefersReady: true }, '4d6201 01 0001 00 03 0002 0000 15 0001 01'],
   ['a version', { version: '0.2.0' }, '4d6201 01 0001 00 02 0005 302e322e30 03 0002 0000'],
   ['a watch port', { watchPort: 7947 }, '4d6201 01 0001 00 03 0002 1f0b'],
   ['its start', { start: '0123456789abcdef' }, '4d6201 01 0001 00 03 0002 0000 08 0008 0123456789abcdef'],

@@ -22,6 +22,7 @@
  *  14 spreads   u8 1; only with --l2-even-spread
  *  20 unusable  each: u8 index in UNUSABLE_REASONS, plus 128 for NDP, plus 64 if no interface is usable ·
  *               the names of the interface, its master and its replacement, each followed by 00
+ *  21 prefersReady u8 1; absent with --prefer-ready-endpoints=false
  */
 import { formatMac, fromHex, parseMac, toHex } from '../../../lib/bytes.ts'
 import { WIDTH } from '../../../lib/ip.ts'
@@ -76,6 +77,8 @@ export type Metadata = Readonly<{
   seniority?: Seniority
   /** It runs with --l2-even-spread. */
   spreads?: boolean
+  /** Its election puts ready endpoints before terminating ones (--prefer-ready-endpoints). */
+  prefersReady?: boolean
 }>
 
 const HEAD = [0x4d, 0x62, 1]
@@ -93,6 +96,7 @@ const KINDS = {
   seniority: 13,
   spreads: 14,
   unusable: 20,
+  prefersReady: 21,
 } as const
 const ANNOUNCES = 1
 const MUTE = 4
@@ -129,6 +133,7 @@ export function encodeMetadata(metadata: Metadata): Uint8Array {
   if (mtu > 0) put(KINDS.mtu, [[(mtu >> 8) & 0xff, mtu & 0xff]])
   if (seniority) put(KINDS.seniority, [encodeSeniority(seniority)])
   if (spreads) put(KINDS.spreads, [[1]])
+  if (metadata.prefersReady) put(KINDS.prefersReady, [[1]])
   put(KINDS.networks, (networks ?? []).map(encodeNetwork), NETWORK_BYTES)
   put(KINDS.unplugged, encodeNames(unplugged))
   put(KINDS.lacking, encodeNames(lacking))
@@ -185,6 +190,7 @@ function parse(bytes: Uint8Array): Metadata | null {
     mtu: field('mtu').length < 2 ? 0 : word(field('mtu'), 0),
     ...(field('seniority').length >= 5 && { seniority: decodeSeniority(field('seniority')) }),
     ...(field('spreads')[0] === 1 && { spreads: true }),
+    ...(field('prefersReady')[0] === 1 && { prefersReady: true }),
   }
 }
 

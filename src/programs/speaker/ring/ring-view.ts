@@ -15,6 +15,7 @@ export type RingMember = Readonly<{ name: string; metadata: Metadata | null; beg
 export type RingView = Required<Pick<World, 'speakers' | 'interfaces' | 'unplugged' | 'networks' | 'hasOlderSpeaker'>> &
   Readonly<{
     unusable?: NonNullable<World['unusable']>
+    treatsTerminatingAsReady?: boolean
     mute: NonNullable<World['mute']>
     drained: NonNullable<World['drained']>
     unaware: NonNullable<World['unaware']>
@@ -53,7 +54,12 @@ export class Roster {
    * All speakers must elect the same node, so a rule counts only while no member is without it. A speaker that still starts
    * counts, too: it answers before it says so.
    */
-  readonly #without = { networks: new Set<string>(), seniority: new Set<string>(), spreads: new Set<string>() }
+  readonly #without = {
+    networks: new Set<string>(),
+    seniority: new Set<string>(),
+    spreads: new Set<string>(),
+    prefersReady: new Set<string>(),
+  }
 
   /** Takes a new member, or news of a known one. */
   set({ name, metadata, begins }: RingMember): void {
@@ -102,6 +108,7 @@ export class Roster {
       hasOlderSpeaker: this.#without.networks.size > 0,
       seniority: this.#without.seniority.size > 0 ? undefined : new Map(told.seniority),
       spreads: this.#without.spreads.size === 0,
+      treatsTerminatingAsReady: this.#without.prefersReady.size > 0,
       failing: tally,
       drained,
       unheard,
@@ -110,7 +117,7 @@ export class Roster {
   }
 }
 
-const RULES = ['networks', 'seniority', 'spreads'] as const
+const RULES = ['networks', 'seniority', 'spreads', 'prefersReady'] as const
 
 /** `nodes`: the speakers that have come, gone or changed. `rules`: the election has other rules, or a view is missing. */
 export type RingChange = Readonly<{ nodes: ReadonlySet<string>; rules: boolean }>
@@ -120,7 +127,8 @@ export function changedSince(before: RingView | null, now: RingView | null): Rin
   if (!before || !now) return { nodes: new Set(), rules: before !== now }
   const nodes = before.speakers.difference(now.speakers)
   now.fingerprints.forEach((text, name) => void (text === before.fingerprints.get(name) || nodes.add(name)))
-  const rulesOf = ({ hasOlderSpeaker, spreads, seniority }: RingView) => [hasOlderSpeaker, spreads, !seniority].join()
+  const rulesOf = ({ hasOlderSpeaker, spreads, seniority, treatsTerminatingAsReady }: RingView) =>
+    [hasOlderSpeaker, spreads, !seniority, treatsTerminatingAsReady].join()
   return { nodes, rules: rulesOf(before) !== rulesOf(now) || before.linkOutage !== now.linkOutage }
 }
 

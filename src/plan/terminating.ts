@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * With externalTrafficPolicy Local, a node sends traffic only to its own Pods. A Pod that is shutting down soon refuses new
+ * connections, so its node announces only if no node with a ready endpoint can. kube-proxy has the same order for endpoints
+ * (KEP-1669).
+ */
+import type { Endpoint } from '../model/endpoint.ts'
+import type { AnnouncedService } from '../model/service.ts'
+import type { World } from './world.ts'
+
+const NO_NODES: ReadonlySet<string> = new Set()
+
+/**
+ * Returns the nodes that have a serving endpoint of the Service, but no ready one. It returns none with policy Cluster,
+ * where kube-proxy chooses among all endpoints, and none while MetalLB's rule is in force.
+ */
+export function findTerminatingNodes(
+  { externalTrafficPolicy }: Pick<AnnouncedService, 'externalTrafficPolicy'>,
+  endpoints: readonly Endpoint[],
+  { treatsTerminatingAsReady }: Pick<World, 'treatsTerminatingAsReady'>,
+): ReadonlySet<string> {
+  if (externalTrafficPolicy !== 'Local' || treatsTerminatingAsReady) return NO_NODES
+  if (!endpoints.some(({ isTerminating }) => isTerminating)) return NO_NODES
+  const nodes = new Set(endpoints.flatMap(({ isTerminating, nodeName }) => (isTerminating && nodeName) || []))
+  for (const { canServe, isTerminating, nodeName } of endpoints) {
+    if (canServe && !isTerminating && nodeName !== null) nodes.delete(nodeName)
+  }
+  return nodes
+}

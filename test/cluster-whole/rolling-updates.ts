@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Rolling updates of a Deployment behind two Services with policy Local, one on Layer 2 and one with BGP, under load. */
+import assert from 'node:assert/strict'
+import { spawn } from 'node:child_process'
+import { join } from 'node:path'
+import { json } from 'node:stream/consumers'
+import type { TestContext } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { until } from '../../lab/wait.ts'
+import { addressOf, kubectl } from '../../lab/whole-cluster/scene.ts'
+import type { ConnectionScene } from './connections-scene.ts'
+import { applyText } from './guide-cluster.ts'
+import type { ConnectionCounts } from './rolling-update-client.ts'
+
+const CLIENT_SCRIPT = join(import.meta.dirname, 'rolling-update-client.ts')
+const PROTOCOLS = [
+  { protocol: 'Layer 2', pool: 'lan' },
+  { protocol: 'BGP', pool: 'routed' },
+] as const
+const REPLICAS = 2
+const UPDATE_TIMEOUT_MS = 120_000
+
+/** The anti-affinity puts a new Pod on another node than the old ones, so that the addresses have to move. */
+const DEPLOYMENT = `
+apiVersion: apps/v1
+kind: Deployment
+metadata: { name: rolling, namespace: default, labels: { app: rolling } }
+spec:
+  replicas: ${REPLICAS}
+  selector: { matchLabels: { app: rolling } }
+  template:
+    metadata: { labels: { app: rolling } }
+    spec:
+      dnsPolicy: Default
+      automountServiceAccountToken: false
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm: { topologyKey: kubernetes.io/hostname, labelSelector: { matchLabels: { app: rolling } } }
+      containers:
+        - name: echo
+          image: localhost/metallb-lab/echo:1
+          env:
+            - { name: NODE, valueFrom: { fieldRef: { fieldPath: spec.nodeName } } }
+            - { name: ACCEPT_SECONDS, value: "3" }
+            - { name: DRAIN_SECONDS, value: "3" }
+`
+
+function formatService(pool: string): string {
+  return `
+apiVersion: v1
+kind: Service
+metadata: { name: rolling-${pool}, namespace: default, labels: { app: rolling }, annotations: { metallb.io/address-pool: ${pool} } }
+spec: { type: LoadBalancer, externalTrafficPolicy: Local, selector: { app: rolling }, ports: [{ port: 80, targetPort: 8080 }] }
+`
+}
+
+/** Each run takes other source ports than the last, whose conntrack entries may still exist. */
+let runs = 0
+
+/** `keepsConnections`: connection forwarding is on, so no established connection may break. */
+type Expectation = Readonly<{ updates: number; keepsConnections: boolean }>
+
+/** Runs the updates, and asserts that no connection is refused. */
+export async function assertRollingUpdates(
+  t: TestContext,
+  scene: ConnectionScene,
+  expected: Expectation,
+): Promise<void> {
+  for (const { protocol, refused, resets, timeouts, drained } of await measureRollingUpdates(
+    t,
+    scene,
+    expected.updates,
+  )) {
+    assert.equal(refused, 0, `${protocol}: connections were refused`)
+    if (!expected.keepsConnections) continue
+    assert.deepEqual({ protocol, resets, timeouts }, { protocol, resets: 0, timeouts: 0 })
+    assert.ok(drained > 0, `${protocol}: no connection was open while a Pod terminated`)
+  }
+}
+
+/** Creates the Deployment and its Services, updates it so many times, and deletes them. Reports and returns the counts. */
+export async function measureRollingUpdates(t: TestContext, scene: ConnectionScene, updates: number) {
+  await applyText(scene, [DEPLOYMENT, ...PROTOCOLS.map(({ pool }) => formatService(pool))].join('---'))
+  await waitForRollout(scene)
+  const ips = await Promise.all(PROTOCOLS.map(({ pool }) => addressOf(scene, `rolling-${pool}`)))
+  await waitUntilServed(scene, ips)
+  const firstPort = 2000 + (runs++ % 2) * 31_000
+  const command = ['netns', 'exec', scene.client.name, process.execPath, CLIENT_SCRIPT, String(firstPort), ...ips]
+  const client = spawn('ip', command, { stdio: ['pipe', 'pipe', 'inherit'] })
+  const output = json(client.stdout)
+  try {
+    for (let update = 1; update <= updates; update++) {
+      await kubectl(scene, 'set', 'env', 'deployment/rolling', `VERSION=${update}`)
+      await waitForRollout(scene)
+    }
+  } finally {
+    client.stdin.end()
+  }
+  const counts: readonly ConnectionCounts[] = Object(await output)
+  await kubectl(scene, 'delete', 'deployment,service', '--selector=app=rolling')
+  return PROTOCOLS.map(({ protocol }, index) => {
+    const own = counts[index] ?? assert.fail('the client printed too few results')
+    t.diagnostic(`${t.name}: ${updates} rolling updates, ${protocol}: ${JSON.stringify(own)}`)
+    return { protocol, ...own }
+  })
+}
+
+/** Waits until the new Pods are ready and the old ones are gone. */
+async function waitForRollout(scene: ConnectionScene): Promise<void> {
+  await kubectl(scene, 'rollout', 'status', 'deployment/rolling', `--timeout=${UPDATE_TIMEOUT_MS}ms`)
+  const hasOnlyNewPods = async () => {
+    await sleep(200)
+    const { items } = await scene.server.client.list('/api/v1/namespaces/default/pods')
+    return items.filter(({ metadata }) => metadata.name.startsWith('rolling-')).length === REPLICAS || undefined
+  }
+  await until(hasOnlyNewPods, () => 'the old Pods of the Deployment rolling do not end', UPDATE_TIMEOUT_MS)
+}
+
+/** Waits until 20 connections in a row succeed at each address, so that every announcing node has its kube-proxy rules. */
+async function waitUntilServed({ client }: ConnectionScene, ips: readonly string[]): Promise<void> {
+  const script = `for _ in {1..20}; do for ip in ${ips.join(' ')}; do : >/dev/tcp/$ip/80 || exit 1; done; done`
+  const isServed = () => client.run(['timeout', '2', 'bash', '-c', script]).catch(() => undefined)
+  await until(isServed, () => `${ips.join(' and ')} do not accept connections`, UPDATE_TIMEOUT_MS)
+}
