@@ -9,7 +9,11 @@ import http from 'node:http'
 import type { LookupFunction } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-export type Answer = { ok: true; body: string } | { ok: false; reason: string }
+/**
+ * `interruption` is set if an HTTP request failed on an established connection: `reset` if the other side reset or closed it,
+ * `stalled` if it timed out. It is absent if no connection was established, and for HTTP errors.
+ */
+export type Answer = { ok: true; body: string } | { ok: false; reason: string; interruption?: 'reset' | 'stalled' }
 export type Question =
   | { id: number; type: 'fetch'; url: string; timeoutMs: number }
   /** Starts the download, unless it runs, and answers with the number of its bytes when `moreBytes` more have come. */
@@ -18,6 +22,8 @@ export type Question =
   | { id: number; type: 'poke'; ip: string }
 
 const DISCARD_PORT = 9
+/** Node also reports ECONNRESET, with the message "socket hang up", if a proxy closes the connection without a response. */
+const RESET_CODES: ReadonlySet<string | undefined> = new Set(['ECONNRESET', 'EPIPE'])
 
 /** Names are asked of the resolver that runs on this host (resolver.ts). */
 const resolver = new Resolver({ timeout: 300, tries: 2 })
@@ -33,15 +39,22 @@ const lookup: LookupFunction = (name, _options, callback) => {
 
 function fetchOnce(url: string, timeoutMs: number): Promise<Answer> {
   const { promise, resolve } = Promise.withResolvers<Answer>()
+  const fail = ({ code, message: reason }: NodeJS.ErrnoException) =>
+    resolve({ ok: false, reason, ...(RESET_CODES.has(code) && { interruption: 'reset' }) })
   const request = http.get(url, { agent: false, timeout: timeoutMs, lookup }, (response) => {
     let body = ''
+    response.on('error', fail)
     response.setEncoding('utf8').on('data', (text: string) => (body += text))
     response.on('end', () =>
       resolve(response.statusCode === 200 ? { ok: true, body } : { ok: false, reason: `HTTP ${response.statusCode}` }),
     )
   })
-  request.on('timeout', () => request.destroy(new Error(`no answer in ${timeoutMs} ms`)))
-  request.on('error', (error) => resolve({ ok: false, reason: error.message }))
+  request.on('timeout', () => {
+    const isEstablished = request.socket?.connecting === false
+    resolve({ ok: false, reason: `no answer in ${timeoutMs} ms`, ...(isEstablished && { interruption: 'stalled' }) })
+    request.destroy()
+  })
+  request.on('error', fail)
   return promise
 }
 

@@ -102,7 +102,7 @@ export class Visits {
     let answer = await this.#client.fetch(this.#url, TIMEOUT_MS)
     // When a router has fewer equal paths or more, it moves open connections to other nodes, which do not know them.
     // A browser tries once more, and so do we; somebody whose packets go nowhere gets no reset and is lost.
-    if (!answer.ok && answer.reason.includes('ECONNRESET')) {
+    if (!answer.ok && answer.interruption === 'reset') {
       this.#again++
       answer = await this.#client.fetch(this.#url, TIMEOUT_MS)
     }

@@ -21,7 +21,7 @@ import {
   speakerOn,
   untilAccepted,
 } from './scene.ts'
-import { describe, type Visits } from './visitor.ts'
+import { describe, findUnexplainedFailures, type Visits } from './visitor.ts'
 import { isReady } from './whole-cluster.ts'
 
 /** The first steps, after which all nodes and Services are still there. */
@@ -122,19 +122,24 @@ async function deleteLeader(scene: Scene, tell: Tell): Promise<string> {
   return `led on after ${tookMs} ms, and no visit failed`
 }
 
+/** The address moves to another node and back. Connection forwarding is off, so only new connections are guaranteed to succeed. */
 async function deleteSpeaker(scene: Scene, tell: Tell): Promise<string> {
   const [mark, owner] = [scene.visitor.mark(), await answererOf(scene, ADDRESS)]
   const first = await speakerOn(scene, owner, () => true)
-  const startMs = performance.now()
+  const [neighborMark, startMs] = [scene.neighbors.mark(), performance.now()]
   await kubectl(scene, '-n', 'metallb-system', 'delete', 'pod', first, '--wait=false')
   tell(`kubectl delete pod ${first}, which announces ${ADDRESS} from ${owner}`)
   const next = await speakerOn(scene, owner, (pod) => isPodReady(pod) && nameOf(pod) !== first)
   tell(`${next} is ready there, ${Math.round(performance.now() - startMs)} ms later`)
   await untilQuiet(scene)
-  tell(`client: sent on to the MAC address that it knew; ${noneFailed(scene, mark)}`)
+  const moves = scene.neighbors.moves(ADDRESS, neighborMark)
+  const visits = scene.visitor.since(mark)
+  tell(`client: ${ADDRESS} moved ${moves.length} times; ${describe(visits)}`)
+  const [failure] = findUnexplainedFailures(scene.visitor.listSince(mark), moves)
+  if (failure) throw notObserved(`a request failed that was not open while the address moved: ${failure.reason}`)
   const answerer = await answererOf(scene, ADDRESS)
   tell(`client: who has ${ADDRESS}? ${answerer} answers`)
-  return `no visit failed, and ${answerer} answers again`
+  return `no new connection failed, ${visits.failed} open ones broke; ${answerer} answers again`
 }
 
 async function stopNode(scene: Scene, tell: Tell): Promise<string> {

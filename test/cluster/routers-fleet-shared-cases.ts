@@ -76,7 +76,7 @@ async function answerer(): Promise<string> {
     const answer = await client.fetch(PAGE, PATIENCE_MS)
     if (answer.ok) return textAt(JSON.parse(answer.body), 'node').slice(0, 1)
     // Routers with fewer equal paths, or more, move open connections to other nodes, which do not know them.
-    assert.ok(attempt === 1 && answer.reason.includes('ECONNRESET'), answer.reason)
+    assert.ok(attempt === 1 && answer.interruption === 'reset', answer.reason)
   }
 }
 
