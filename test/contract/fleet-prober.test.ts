@@ -11,6 +11,7 @@ import type { Sighting } from '../../src/fleet/sighting.ts'
 import { systemClock } from '../../src/lib/clock.ts'
 import { type ProbedMember, Prober } from '../../src/programs/fleet/probing/prober.ts'
 import { Witness } from '../../src/programs/fleet/probing/witness.ts'
+import { SimClock } from '../sim/clock.ts'
 
 const HTTP: HealthCheck = {
   probe: { type: 'http', path: '/health', host: null, port: null },
@@ -93,6 +94,23 @@ test('a dead node is not a dead cluster: after a failure the next place is probe
   const places = [await closedPlace(), await closedPlace(), await serve(context, answers('200 OK'))]
   const prober = open(context, { member: { check: HTTP, places } })
   assert.deepEqual(await judged(prober, 'member'), { health: 'up', why: '' })
+})
+
+test('Prober starts a probe that became due during the previous one as soon as that one ends', async (context) => {
+  const sockets: Socket[] = []
+  const place = await serve(context, (socket) => sockets.push(socket.resume()))
+  const clock = new SimClock()
+  const prober = new Prober({ clock, random: () => 0.4, onChange: () => {} })
+  context.after(() => prober.close())
+  const check = { ...HTTP, intervalMs: 1000, timeoutMs: LIMIT_MS }
+  prober.set(new Map([['member', { check, places: [place] }]]))
+  // Probes are due after 18 ms, 1,018 ms and 2,018 ms. The first one is still running when the second one is due.
+  await clock.advance(1100)
+  await until(() => sockets.length === 1)
+  sockets[0]?.destroy()
+  await until(() => prober.sighting('member')?.inRow === -1)
+  await clock.advance(100)
+  await until(() => sockets.length === 2)
 })
 
 test('600 members that never answer delay no other, and only 500 of them are probed at once', async (context) => {
