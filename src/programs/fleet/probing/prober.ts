@@ -116,11 +116,13 @@ export class Prober {
 
   #findDue(nowMs: number): void {
     for (const probed of this.#probed.values()) {
-      if (nowMs < probed.dueMs) continue
+      // A probe that is due waits for the running one. To skip it would double the time until a hanging member is down
+      // whenever the timeout equals the interval.
+      if (nowMs < probed.dueMs || probed.isRunning) continue
       const { intervalMs } = probed.member.check
       // At the same moment of a later interval, however late we are.
       probed.dueMs += (Math.floor((nowMs - probed.dueMs) / intervalMs) + 1) * intervalMs
-      if (!probed.isRunning) this.#waiting.add(probed)
+      this.#waiting.add(probed)
     }
   }
 
