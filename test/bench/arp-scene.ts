@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The measuring process of arp.bench.ts, in a network namespace of its own: a wire whose near end has an address that
- * the kernel answers for, and one that the reflex does. Prints its measurements as JSON.
+ * the kernel answers for, one for our responder, and one for arp-control.c. Prints its measurements as JSON.
  */
-import { execFile } from 'node:child_process'
+import { execFile, spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { readdirSync, readFileSync } from 'node:fs'
 import { promisify } from 'node:util'
 import { openLinks } from '../../src/os/links.ts'
@@ -14,16 +15,23 @@ import { median } from './figure.ts'
 const execute = promisify(execFile)
 const KERNEL = '198.51.100.10'
 const OURS = '198.51.100.1'
+const CONTROL = '198.51.100.2'
 const ROUNDS = 5
 const REQUESTS = 2000
+/** Only the median of these rounds is used, which needs fewer samples than p99. */
+const PINNED_REQUESTS = 500
 
 /** Medians over the rounds, in nanoseconds: until the asking process has the answer, and until it is on its interface. */
 export type Latency = Readonly<{ p50: number; p99: number; p50Arrival: number; p99Arrival: number }>
+export type Comparison = Readonly<Record<'kernel' | 'control' | 'ours', Latency>>
 export type Measured = Readonly<{
-  kernel: Latency
-  ours: Latency
-  kernelWhileBusy: Latency
-  oursWhileBusy: Latency
+  /** The scheduler chooses the CPUs. */
+  unpinned: Comparison
+  whileBusy: Comparison
+  /** The client and the responders share one CPU, so no request has to wake another CPU. */
+  sameCpu: Comparison
+  /** Each request wakes the responder on another CPU, as the scheduler prefers on an idle machine. */
+  otherCpu: Comparison
   unansweredShare: number
   noiseShareOfCore: number
   noisePerSecond: number
@@ -40,21 +48,36 @@ const reflex = openNeighborReflex({ pauseMs: 1000 })
 reflex.listen({ onSuspended: () => reflex.confirm(), onConflict: () => undefined })
 reflex.attach('arp', near)
 reflex.update([{ ip: OURS, reach: 'all' }])
+const control = spawn(buildTool('test/bench/arp-control.c'), ['near', CONTROL], {
+  stdio: ['ignore', 'pipe', 'inherit'],
+})
+await once(control.stdout, 'data')
 
 async function run(...args: string[]): Promise<number[]> {
   const { stdout } = await execute(client, ['far', ...args])
   return stdout.trim().split(' ').map(Number)
 }
 
-/** Kernel and reflex by turns, so that a noisy moment of the machine hits both. */
-async function compare(): Promise<[Latency, Latency]> {
-  const kernelRounds: number[][] = []
-  const ourRounds: number[][] = []
+/** Measures the three responders in alternating rounds, so that a noisy moment of the machine hits all of them. */
+async function compare(requests = REQUESTS): Promise<Comparison> {
+  const rounds: Record<keyof Comparison, number[][]> = { kernel: [], control: [], ours: [] }
   for (let round = 0; round < ROUNDS; round++) {
-    kernelRounds.push(await run(KERNEL, 'latency', String(REQUESTS)))
-    ourRounds.push(await run(OURS, 'latency', String(REQUESTS)))
+    rounds.kernel.push(await run(KERNEL, 'latency', String(requests)))
+    rounds.control.push(await run(CONTROL, 'latency', String(requests)))
+    rounds.ours.push(await run(OURS, 'latency', String(requests)))
   }
-  return [middle(kernelRounds), middle(ourRounds)]
+  return { kernel: middle(rounds.kernel), control: middle(rounds.control), ours: middle(rounds.ours) }
+}
+
+/** Compares with both responders on one CPU, and the clients on the same or another one. The threads stay pinned. */
+async function comparePinned(responderCpu: string, clientCpu: string): Promise<Comparison> {
+  for (const id of [findResponderThread(), control.pid]) await execute('taskset', ['-pc', responderCpu, String(id)])
+  await execute('taskset', ['-pc', clientCpu, String(process.pid)]) // The clients inherit the main thread's affinity.
+  return await compare(PINNED_REQUESTS)
+}
+
+function listAllowedCpus(): readonly string[] {
+  return /^Cpus_allowed_list:(.*)$/m.exec(readFileSync('/proc/self/status', 'utf8'))?.[1]?.match(/\d+/g) ?? []
 }
 
 function middle(rounds: readonly number[][]): Latency {
@@ -77,12 +100,15 @@ async function whileBusy<T>(work: Promise<T>): Promise<T> {
   return result
 }
 
-/** Processor time of the reflex thread so far, in nanoseconds. */
-function threadNs(): number {
-  const task = readdirSync('/proc/self/task').find(
+function findResponderThread(): string | undefined {
+  return readdirSync('/proc/self/task').find(
     (id) => readFileSync(`/proc/self/task/${id}/comm`, 'utf8').trim() === 'neighbor-reflex',
   )
-  return Number(readFileSync(`/proc/self/task/${task}/schedstat`, 'utf8').split(' ')[0])
+}
+
+/** Processor time of the reflex thread so far, in nanoseconds. */
+function threadNs(): number {
+  return Number(readFileSync(`/proc/self/task/${findResponderThread()}/schedstat`, 'utf8').split(' ')[0])
 }
 
 async function underNoise(): Promise<[share: number, perSecond: number]> {
@@ -104,20 +130,25 @@ function update(): number {
   return median(times)
 }
 
-const [kernel, ours] = await compare()
-const [kernelWhileBusy, oursWhileBusy] = await whileBusy(compare())
+const unpinned = await compare()
+const busy = await whileBusy(compare())
 const [sent = 0, answered = 0] = await run(OURS, 'rate', '20000', '3')
 const [noiseShareOfCore, noisePerSecond] = await underNoise()
+const updateMs = update()
+const [firstCpu = '0', secondCpu = firstCpu] = listAllowedCpus()
+const sameCpu = await comparePinned(firstCpu, firstCpu)
+const otherCpu = await comparePinned(firstCpu, secondCpu)
 const measured: Measured = {
-  kernel,
-  ours,
-  kernelWhileBusy,
-  oursWhileBusy,
+  unpinned,
+  whileBusy: busy,
+  sameCpu,
+  otherCpu,
   unansweredShare: 1 - answered / sent,
   noiseShareOfCore,
   noisePerSecond,
-  updateMs: update(),
+  updateMs,
 }
 process.stdout.write(JSON.stringify(measured))
+control.kill()
 reflex.close()
 links.close()

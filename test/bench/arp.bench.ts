@@ -2,7 +2,8 @@
 /**
  * How the ARP reflex compares with the kernel answering for its own address, measured by turns in one run: medians of
  * rounds of requests 0.2 ms apart over a veth pair, client and responder on one machine. The kernel answers inside the
- * client's own system call, so it never wakes a thread; most of our time is the scheduler waking ours.
+ * client's own system call, so it never wakes a thread; most of our time is the scheduler waking ours. That cost depends
+ * on the machine, so the bound of the median is against arp-control.c, which pays it too (docs/dev/arp-latency.md).
  */
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
@@ -22,9 +23,37 @@ export async function bench(): Promise<Figure[]> {
   const [program, args] = inNamespace([process.execPath, join(import.meta.dirname, 'arp-scene.ts')])
   const { stdout } = await promisify(execFile)(program, args, { timeout: 180_000 })
   const measured: Measured = JSON.parse(stdout)
-  const { kernel, ours, kernelWhileBusy, oursWhileBusy } = measured
+  const { sameCpu, otherCpu, unpinned, whileBusy } = measured
+  const { kernel, control, ours } = unpinned
   return [
-    { name: 'ARP answer, p50', value: ours.p50 / kernel.p50, unit: '', bound: 3, note: inHand(ours.p50, kernel.p50) },
+    {
+      name: 'ARP answer, p50, against a minimal C responder on the same CPU',
+      value: sameCpu.ours.p50 / sameCpu.control.p50,
+      unit: '',
+      bound: 1.5,
+      note: `${microseconds(sameCpu.ours.p50)} against ${microseconds(sameCpu.control.p50)}`,
+    },
+    {
+      name: 'ARP answer, p50, against a minimal C responder, from another CPU',
+      value: otherCpu.ours.p50 / otherCpu.control.p50,
+      unit: '',
+      bound: null,
+      note: `${microseconds(otherCpu.ours.p50)} against ${microseconds(otherCpu.control.p50)}; the kernel needs ${microseconds(otherCpu.kernel.p50)}`,
+    },
+    {
+      name: 'ARP answer, p50, against the kernel',
+      value: ours.p50 / kernel.p50,
+      unit: '',
+      bound: null,
+      note: inHand(ours.p50, kernel.p50),
+    },
+    {
+      name: 'ARP answer of a minimal C responder, p50, against the kernel',
+      value: control.p50 / kernel.p50,
+      unit: '',
+      bound: null,
+      note: inHand(control.p50, kernel.p50),
+    },
     {
       name: 'ARP answer, p50, without the wake-up of the asking process',
       value: ours.p50Arrival / kernel.p50Arrival,
@@ -34,10 +63,10 @@ export async function bench(): Promise<Figure[]> {
     },
     {
       name: 'ARP answer, p99, while the main thread parses 10 MB of JSON',
-      value: oursWhileBusy.p99 / kernelWhileBusy.p99,
+      value: whileBusy.ours.p99 / whileBusy.kernel.p99,
       unit: '',
       bound: 10,
-      note: inHand(oursWhileBusy.p99, kernelWhileBusy.p99),
+      note: inHand(whileBusy.ours.p99, whileBusy.kernel.p99),
     },
     { name: 'ARP: share of 20,000 requests/s left unanswered', value: measured.unansweredShare, unit: '', bound: 0 },
     {
