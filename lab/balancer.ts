@@ -3,6 +3,7 @@
 import { readFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
 import { deadlineOf } from '../src/fleet/balancer-port.ts'
 import { CONTROL_SETTINGS, type ControlPlan, startHaproxy } from './control-port.ts'
 import type { Program } from './program.ts'
@@ -14,6 +15,10 @@ export type BalancerPlan = ControlPlan &
     ports: Readonly<Record<string, string>>
   }>
 
+/** `isUp`: it passes HAProxy's own health checks. */
+export type BalancerServer = Readonly<{ name: string; weight: number; isUp: boolean }>
+
+const SOCKET_FILE = 'runtime.sock'
 const SETTINGS = join(import.meta.dirname, '../deploy/helm/metallb/files/haproxy.cfg')
 /** Where a kubelet asks whether the Pod is ready. */
 export const READINESS_PORT = 17_474
@@ -43,11 +48,26 @@ export function balancerConfiguration(ports: BalancerPlan['ports']): string {
 
 /** Resolves when it accepts connections. */
 export async function startBalancer(plan: BalancerPlan): Promise<Program> {
-  const socket = join(plan.directory, 'runtime.sock')
+  const socket = join(plan.directory, SOCKET_FILE)
   const program = startHaproxy(plan, socket, balancerConfiguration(plan.ports))
   const accepts = async () => (await isListening(socket)) || undefined
   await until(accepts, () => `HAProxy does not start. ${program.describe()}`)
   return program
+}
+
+/** Returns the servers for clusters that are not in maintenance, from the HAProxy that was started in `directory`. */
+export async function readBalancerServers(directory: string): Promise<readonly BalancerServer[]> {
+  const socket = connect(join(directory, SOCKET_FILE))
+  socket.write('show stat -1 4 -1\n') // 4 selects servers, without frontends and backends.
+  const [columns = [], ...rows] = (await text(socket))
+    .trim()
+    .split('\n')
+    .map((line) => line.split(','))
+  return rows.flatMap((row) => {
+    const [name = '', weight, status = ''] = ['svname', 'weight', 'status'].map((key) => row[columns.indexOf(key)])
+    const isUsed = /^(?:active|backup)\d/.test(name) && !status.startsWith('MAINT')
+    return isUsed ? { name, weight: Number(weight), isUp: status.startsWith('UP') } : []
+  })
 }
 
 async function isListening(path: string): Promise<boolean> {

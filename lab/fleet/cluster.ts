@@ -5,6 +5,7 @@
  */
 import { mkdirSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
+import type { BalancerServer } from '../balancer.ts'
 import { type ApiServer, startApiServer } from '../cluster/api-server.ts'
 import { apply, installation } from '../cluster/apply.ts'
 import { NAMESPACE, serviceAccount } from '../cluster/credentials.ts'
@@ -151,6 +152,11 @@ export class FleetCluster {
   async fleetStatus(): Promise<string> {
     const command = [LAUNCHER, 'fleet', 'status', '--run-dir', this.#runDirectory(this.plan.host, 'fleet-controller')]
     return await run(['sh', '-c', '"$@" || [ $? = 1 ]', 'sh', ...command]) // 1: something is in trouble
+  }
+
+  /** The servers of its HAProxy that are not in maintenance; none if the cluster has no HAProxy. */
+  async readBalancerServers(): Promise<readonly BalancerServer[]> {
+    return (await this.#front?.readBalancerServers()) ?? []
   }
 
   /** From now on the application answers everything with 500, or as before. */

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the fleet controller of a cluster fills: a DNS server for its names, and a balancer for its clients. */
 import { join } from 'node:path'
-import { startBalancer } from '../balancer.ts'
+import { type BalancerServer, readBalancerServers, startBalancer } from '../balancer.ts'
 import type { ApiClient } from '../cluster/api-client.ts'
 import { mountControlKeys, showServerPod, startHaproxy } from '../control-port.ts'
 import type { Frontend } from '../forwarding.ts'
@@ -60,6 +60,11 @@ export class FrontServers {
       startBalancer({ ...balancer, ports: { [`*:${BALANCER.port}`]: `80:default:${SITE}` } }),
     ])
     this.#programs = [...servers, startHaproxy(dns, `127.0.0.1:${API_PORT}`)]
+  }
+
+  /** The servers that its HAProxy uses or may use now. */
+  async readBalancerServers(): Promise<readonly BalancerServer[]> {
+    return await readBalancerServers(this.#placeOf('balancer').directory)
   }
 
   kill(): void {

@@ -1,9 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Steps of the story in which each cluster has an address of its own, and clients find them by a name or a balancer. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { isDeepStrictEqual } from 'node:util'
 import type { Host } from '../host.ts'
 import type { Tell } from '../play.ts'
-import { notObserved } from '../wait.ts'
-import { BALANCER, balancerObjects, HOSTNAME, namedService, ownAddress, SITE, siteObjects, ZONE } from './objects.ts'
+import { notObserved, until } from '../wait.ts'
+import {
+  BALANCER,
+  balancerObjects,
+  FAILURE_MS,
+  HOSTNAME,
+  namedService,
+  ownAddress,
+  SITE,
+  siteObjects,
+  ZONE,
+} from './objects.ts'
 import type { ClusterPlan } from './plans.ts'
 import { startResolver } from './resolver.ts'
 import type { FleetScene } from './scene.ts'
@@ -15,6 +27,7 @@ const WEIGHTS = [70, 20, 10]
 const QUESTIONS = 2000
 const VISITS = 200
 const TIMEOUT_MS = 900
+const POLL_MS = 50
 /** Prometheus waits for ten seconds. */
 const SCRAPE_MS = 10_000
 /** Four standard deviations of the largest share. */
@@ -64,11 +77,16 @@ export async function shareBalancer(scene: FleetScene, tell: Tell): Promise<stri
   return 'a answers'
 }
 
-export async function weigh(scene: FleetScene, tell: Tell): Promise<string> {
+export async function weigh(scene: FleetScene & Readonly<{ tolerance: number }>, tell: Tell): Promise<string> {
   const { clusters, client } = scene
   const members = clusters.map(({ name }, index) => ({ name, weight: WEIGHTS[index] ?? 0 }))
   await applyToAll(clusters, () => [namedService(members, 'weighted')])
   await trafficIs(clusters, 'a,b,c', SITE)
+  const waitedMs = await waitForBalancerWeights(scene, FAILURE_MS * scene.tolerance)
+  tell(
+    `each HAProxy has the weights, and its own checks pass for all clusters, ${waitedMs} ms after the status changed`,
+  )
+  await namesLeadTo(scene, clusters.slice(1), clusters.slice(0, 1)) // Before the change, only cluster a was in the answers.
   const file = `${HOSTNAME}\n`.repeat(QUESTIONS)
   const [server] = clusters
   const answers = await client.run(['dig', `@${server?.plan.address}`, '+short', '-f', '-'], file)
@@ -88,6 +106,23 @@ export async function weigh(scene: FleetScene, tell: Tell): Promise<string> {
     throw notObserved(`These shares are too far from ${WEIGHTS.join(', ')}.`)
   }
   return text
+}
+
+/**
+ * Waits until every HAProxy has the weights and sees all clusters up. The status of the GlobalService does not show this: HAProxy
+ * runs its own health checks, which need up to 2.3 s to pass again after a network partition. Resolves to the milliseconds it took.
+ */
+async function waitForBalancerWeights({ clusters }: FleetScene, limitMs: number): Promise<number> {
+  const startMs = performance.now()
+  const expected = WEIGHTS.map((weight, index) => ({ name: `active${index + 1}`, weight, isUp: true }))
+  for (const cluster of clusters) {
+    const hasWeights = async () =>
+      isDeepStrictEqual(await cluster.readBalancerServers(), expected) || (await sleep(POLL_MS, undefined))
+    const explain = async () =>
+      `The HAProxy of cluster ${cluster.name} has the servers ${JSON.stringify(await cluster.readBalancerServers())}.`
+    await until(hasWeights, explain, startMs + limitMs - performance.now())
+  }
+  return Math.round(performance.now() - startMs)
 }
 
 /** What Prometheus would read from the controller of each cluster. */

@@ -7,7 +7,7 @@ import type { Step, Tell } from '../play.ts'
 import { describeVisits, noneLost, type Outcome } from '../visits.ts'
 import { notObserved, until } from '../wait.ts'
 import type { FleetCluster } from './cluster.ts'
-import { ADDRESS, demoObjects, FAILURE_MS, globalService, ownAddress } from './objects.ts'
+import { ADDRESS, demoObjects, FAILURE_MS, globalService, ownAddress, SITE } from './objects.ts'
 import { cutLink, type FleetScene, healLink } from './scene.ts'
 import { measure, shareBalancer, shareName, weigh } from './story-names.ts'
 import { switchAndReturn, typeFleet } from './story-switch.ts'
@@ -21,6 +21,7 @@ import {
   trafficIs,
   visit,
 } from './watching.ts'
+import { namesLeadTo } from './ways.ts'
 
 /** `tolerance`: by how much a time may be beyond its bound. */
 type Play = FleetScene & Readonly<{ tolerance: number }>
@@ -46,6 +47,12 @@ export const FLEET_STORY: readonly Step<Play>[] = [
 const MOST_LOST_MS = 1000
 /** The others answer to probes after this long at the latest, on a busy machine, too. */
 const PATIENCE_MS = 30_000
+/**
+ * Our limit for a name is FAILURE_MS, and applies to the DNS servers. A client also waits for its resolver, which keeps the old
+ * answer for the TTL and retries the lost servers with exponential backoff. Unbound needs between 0 and 5 s for that, at random
+ * (docs/dev/demo.md), so this limit only asserts that the client arrives.
+ */
+const RESOLVER_LIMIT_MS = 15_000
 /** Several decisions of each fleet controller. */
 const CALM_MS = 3000
 const DEMO_APP = { path: GLOBAL_SERVICES, name: 'demo-app' }
@@ -82,23 +89,24 @@ async function shareAddress(scene: FleetScene, tell: Tell): Promise<string> {
 }
 
 async function loseCluster(scene: Play, tell: Tell): Promise<string> {
-  const [a] = named(scene)
+  const [a, b] = named(scene)
   const ways = [
     { name: 'one address', url: PAGE, mostMs: MOST_LOST_MS },
-    { name: 'one name', url: PAGE_BY_NAME, mostMs: FAILURE_MS },
+    { name: 'one name', url: PAGE_BY_NAME, mostMs: RESOLVER_LIMIT_MS },
     { name: 'the balancer', url: PAGE_BY_BALANCER, mostMs: FAILURE_MS },
   ]
   const all = await Promise.all(ways.map(async (way) => ({ ...way, visits: await visit(scene, way.url) })))
   const lostMs = performance.now()
   const losing = a.lose()
   tell('lost: cluster a, all links and then all processes at once')
-  const times = await Promise.all(
-    all.map(async ({ name, visits, mostMs }) => {
+  const [dnsMs, ...times] = await Promise.all([
+    measureDnsFailover(scene, { target: b, servers: scene.clusters.slice(1), lostMs }, tell),
+    ...all.map(async ({ name, visits, mostMs }) => {
       const ms = Math.round(await visits.answeredWith(from('b'), lostMs, PATIENCE_MS))
       tell(`client: by ${name}, cluster b answers after ${ms} ms`)
       return { name, ms, mostMs }
     }),
-  )
+  ])
   await losing
   const movedMs = performance.now()
   await sleep(CALM_MS)
@@ -108,6 +116,7 @@ async function loseCluster(scene: Play, tell: Tell): Promise<string> {
   const [byAddress] = outcomes
   if (byAddress) tell(`client, by one address: ${describeVisits(byAddress)}`)
   for (const { ms, mostMs } of times) assertWithin(ms, mostMs * scene.tolerance)
+  assertWithin(dnsMs, FAILURE_MS * scene.tolerance)
   return `b answers after ${times.map(({ name, ms }) => `${ms} ms by ${name}`).join(', ')}`
 }
 
@@ -130,24 +139,27 @@ async function loseOthers(scene: Play, tell: Tell): Promise<string> {
   tell('the API server of cluster a stops, to be upgraded')
   const ways = [
     { name: 'one address', url: PAGE, mostMs: MOST_LOST_MS },
-    { name: 'one name', url: PAGE_BY_NAME, mostMs: FAILURE_MS },
+    { name: 'one name', url: PAGE_BY_NAME, mostMs: RESOLVER_LIMIT_MS },
   ]
   const all = await Promise.all(ways.map(async (way) => ({ ...way, visits: await visit(scene, way.url) })))
   await sleep(CALM_MS)
+  await namesLeadTo(scene, others.slice(0, 1), [a])
   const lostMs = performance.now()
   await Promise.all(others.map(async (cluster) => await cluster.links('down')))
   tell('lost: all links of b and c')
-  const times = await Promise.all(
-    all.map(async ({ name, visits, mostMs }) => {
+  const [dnsMs, ...times] = await Promise.all([
+    measureDnsFailover(scene, { target: a, servers: [a], lostMs }, tell),
+    ...all.map(async ({ name, visits, mostMs }) => {
       const ms = Math.round(await visits.answeredWith(from('a'), lostMs, PATIENCE_MS))
       tell(`client: by ${name}, cluster a answers after ${ms} ms, though it is drained`)
       await visits.stop()
       return { name, ms, mostMs }
     }),
-  )
+  ])
   await Promise.all([a.server.start(), ...others.map(async (cluster) => await cluster.links('up'))])
   await trafficIs(scene.clusters, 'b')
   for (const { ms, mostMs } of times) assertWithin(ms, mostMs * scene.tolerance)
+  assertWithin(dnsMs, FAILURE_MS * scene.tolerance)
   return `a answers after ${times.map(({ name, ms }) => `${ms} ms by ${name}`).join(', ')}`
 }
 
@@ -172,7 +184,12 @@ async function failApplication(scene: Play, tell: Tell): Promise<string> {
 async function mendApplication(scene: FleetScene, tell: Tell): Promise<string> {
   const [a] = named(scene)
   tell('the application of cluster a works again')
-  return await moveTo(scene, 'a', tell, () => a.toggleFailure())
+  const outcome = await moveTo(scene, 'a', tell, () => a.toggleFailure())
+  // Cluster a has failed several times by now, so the others need more good probes before their names and balancers return to it.
+  // The next step would otherwise overlap with that return.
+  await trafficIs(scene.clusters, 'a', SITE)
+  tell('the DNS servers and balancers of all clusters lead to cluster a again')
+  return outcome
 }
 
 async function cut(scene: FleetScene, tell: Tell): Promise<string> {
@@ -193,8 +210,20 @@ async function cut(scene: FleetScene, tell: Tell): Promise<string> {
   return `nothing moves; ${describeVisits(outcome)}`
 }
 
+/** Resolves to the milliseconds from `lostMs` until the DNS servers of `servers`, queried directly, all answer with `target`. */
+async function measureDnsFailover(
+  scene: FleetScene,
+  { target, servers, lostMs }: Readonly<{ target: FleetCluster; servers: readonly FleetCluster[]; lostMs: number }>,
+  tell: Tell,
+): Promise<number> {
+  await namesLeadTo(scene, [target], servers)
+  const ms = Math.round(performance.now() - lostMs)
+  tell(`the remaining DNS servers answer with the address of cluster ${target.name} after ${ms} ms`)
+  return ms
+}
+
 function assertWithin(ms: number, boundMs: number): void {
-  if (ms > boundMs) throw notObserved(`It took more than ${boundMs} ms.`)
+  if (ms > boundMs) throw notObserved(`It took ${ms} ms, and the limit is ${boundMs} ms.`)
 }
 
 /** Does something after which another cluster serves; the client must not notice. */
