@@ -8,7 +8,7 @@ NODE := $(CURDIR)/node_modules/node-linux-$(if $(filter aarch64 arm64,$(shell un
 export PATH := $(NODE):$(CURDIR)/node_modules/.bin:$(SYSTEM_PATH)
 INSTALLED := node_modules/.installed
 
-.PHONY: help setup demo cluster-demo fleet-demo test test-all test-matrix test-kernels check bench bench-cluster soak build image image-debug release generate clean packages-demo packages-fleet packages-test packages-cluster packages-image packages-image-debug packages-release native
+.PHONY: help setup demo cluster-demo fleet-demo test test-all test-matrix test-kernels test-demos check bench bench-cluster soak build image image-debug release generate clean packages-demo packages-fleet packages-test packages-cluster packages-image packages-image-debug packages-release native
 
 help: ## Show this list
 	@sed -n 's/^\([a-z-]*\):.*## /\1|/p' Makefile | while IFS='|' read -r name text; do printf 'make %-13s %s\n' "$$name" "$$text"; done
@@ -32,7 +32,7 @@ test: packages-test native ## Run what CI runs, in at most 20 minutes (STAGES="r
 test-all: packages-test native ## Run make test, and then all that takes long: whole clusters, every guide, take-overs, failures and figures
 	@node tools/test.ts $(or $(STAGES),all)
 
-test-matrix: test-kernels ## Run make test-kernels, the cluster tests with each version of Kubernetes in tools/kubernetes/, those of the chart with Helm 3, and take over each release of MetalLB
+test-matrix: test-kernels test-demos ## Run make test-kernels, make test-demos, the cluster tests with each version of Kubernetes in tools/kubernetes/, those of the chart with Helm 3, and take over each release of MetalLB
 	@for minor in $(notdir $(wildcard tools/kubernetes/*)); do \
 	  echo "Kubernetes $$minor"; METALLB_KUBERNETES=$$minor node tools/test.ts kubernetes cluster cluster-long || exit 1; done
 	@LINK_OUTAGES=10 node --test test/lab/link-outage.long.test.ts
@@ -42,6 +42,11 @@ test-matrix: test-kernels ## Run make test-kernels, the cluster tests with each 
 	@for major in 3 4; do for old in 0.13.12 0.14.9 0.15.3 0.16.1; do \
 	  echo "Helm $$major, MetalLB $$old"; \
 	  METALLB_HELM=$$major OLD_VERSIONS="$$old $$old" node --test test/cluster-whole/take-over.long.test.ts || exit 1; done; done
+
+test-demos: packages-test packages-fleet packages-cluster image ## Run each of the three demos 20 times in a row, and stop at the first failure (needs root; DEMO_RUNS=20)
+	@tools/build-kubernetes node >/dev/null
+	@for demo in lab/demo.ts lab/whole-cluster/demo.ts lab/fleet/demo.ts; do for run in $$(seq $(or $(DEMO_RUNS),20)); do \
+	  echo "$$demo, run $$run"; node $$demo || exit 1; done; done
 
 test-kernels: packages-test native ## Test the rules that keep connections on Linux 5.10, 6.1 and Debian's newest, in an emulator, with a VLAN and a bond
 	@sh tools/setup kernels
@@ -59,7 +64,7 @@ bench-cluster: packages-test native ## Measure 2,000 and 10,000 Services, and a 
 	@tools/build-kubernetes >/dev/null
 	@test/bench-cluster/run $(BENCH)
 
-soak: packages-test native ## Run each test file in TESTS 20 times, half of them beside busy processes. Without TESTS: create and delete Services for an hour: nothing may grow, and for another hour: kubectl diff shows nothing; run speakers beside busy processes, and without an API server; keep open connections through ten series of events; play fleet-demo ten times (SOAK_SECONDS=3600, SOAK_BUSY_SECONDS=600)
+soak: packages-test native ## Run each test file in TESTS 20 times, half of them beside busy processes. Without TESTS: create and delete Services for an hour: nothing may grow, and for another hour: kubectl diff shows nothing; run speakers beside busy processes, and without an API server; keep open connections through ten series of events (SOAK_SECONDS=3600, SOAK_BUSY_SECONDS=600)
 ifdef TESTS
 	@node tools/repeat.ts $(TESTS)
 else
@@ -70,7 +75,6 @@ else
 	@node test/bench/bfd-soak.ts
 	@node test/failures/measure.ts
 	@CONNECTION_SEEDS=10 node --test test/cluster-whole/connections.long.test.ts
-	@for run in 1 2 3 4 5 6 7 8 9 10; do node lab/fleet/demo.ts || exit 1; done
 endif
 
 build: native ## Build dist/: the bundle, its native part and a launcher

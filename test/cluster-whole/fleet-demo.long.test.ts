@@ -12,7 +12,7 @@ const ROOT = join(import.meta.dirname, '../..')
 const DEMO = 'lab/fleet/demo.ts'
 /** In each cluster: etcd, API server and what they start with. */
 const SOME_PROCESSES = 6
-/** Three clusters on two cores: a busy machine is not a slow program. `make soak` and `make fleet-demo` have the bounds themselves. */
+/** Three clusters on two cores: a busy machine is not a slow program. `make test-demos` and `make fleet-demo` have the bounds themselves. */
 const TOLERANCE = 2
 
 /** Types the command in another terminal until it succeeds: the clusters still recover from the last steps. */
