@@ -129,25 +129,71 @@ test('far clients are found at the fourth node: their packets arrive with a time
   close(sockets)
 })
 
-test('a connection that no node knows gets a reset, and a packet is passed on three times', async () => {
+test('a connection that no node knows gets a reset, and a packet is forwarded four times', async () => {
   const sockets = await openAt(1, 2)
   await second.tell({ finds: [], rejects: [] })
   await moveTo(2)
   assert.equal(await broken(sockets), 8)
   const before = await sum('passed')
   await run([PEER, 'flood', ADDRESSES[0], '50', '1'])
-  await eventually('all packets are passed on', async () => (await sum('passed')) >= before + 150)
-  assert.equal(await sum('passed'), before + 150)
+  await eventually('all packets are passed on', async () => (await sum('passed')) >= before + 200)
+  assert.equal(await sum('passed'), before + 200)
 })
 
 test('the client gets its reset also if the last node gives the packet to a dead Pod', async () => {
   const sockets = await openAt(1, 2)
   await fourth.tell(listOf(2)) // so the search ends at node-3
-  await deafen('tcp dport 80 drop;')
+  await nft('pod-4', 'table inet dead { chain in { type filter hook input priority 0; tcp dport 80 drop; }; }')
   await moveTo(2)
   assert.equal(await broken(sockets), 8)
-  await nft('pod-3', 'flush ruleset')
+  await nft('pod-4', 'flush ruleset')
   await fourth.tell()
+})
+
+test('a connection whose conntrack entry is lost survives on its node, as it does without forwarding', async () => {
+  const opened = await openAt(1, 5)
+  const sockets = opened.filter(({ remotePort }) => remotePort === 80)
+  await run(inside('node-1', 'conntrack', '--flush'))
+  // The Pod does not see the first attempts, so their retransmissions meet an entry that has had no reply.
+  await nft('pod-1', 'table inet slow { chain in { type filter hook input priority 0; tcp dport 80 counter drop; }; }')
+  const answers = broken(sockets)
+  await eventually('each connection has sent a packet again', async () => {
+    const dropped = Number(/packets (\d+)/.exec(await listed('pod-1', 'ruleset'))?.[1])
+    return dropped >= 2 * sockets.length || sockets.some((socket) => socket.destroyed)
+  })
+  await nft('pod-1', 'flush ruleset')
+  assert.equal(await answers, 0)
+  close(opened)
+})
+
+test('ICMP errors reach the Pod of a moved connection, so path MTU discovery works', async () => {
+  const sockets = await openAt(1, 1)
+  await moveTo(2)
+  const routes = ['198.51.100.7', 'fd01::7'].map((client) => `${client} dev outside mtu lock 1400`)
+  const changeRoutes = (verb: string) =>
+    run(['ip', '-n', 'router', '-batch', '-'], routes.map((route) => `route ${verb} ${route}`).join('\n'))
+  await changeRoutes('add')
+  const bytes = Buffer.alloc(20_000)
+  let missing = bytes.length * sockets.length
+  for (const socket of sockets) socket.on('data', ({ length }: Buffer) => (missing -= length)).write(bytes)
+  await eventually('the large answers have arrived', () => missing === 0)
+  await changeRoutes('delete')
+  close(sockets)
+})
+
+test('a connection counts as forwarded only when its packets are delivered to the Pod', async () => {
+  const sockets = await openAt(1, 5)
+  const before = (await first.count()).found
+  await nft('node-1', 'table inet wall { chain through { type filter hook forward priority 0; counter drop; }; }')
+  await moveTo(4)
+  const answers = broken(sockets)
+  await eventually('the firewall has dropped packets', async () => {
+    return !(await listed('node-1', 'table', 'inet', 'wall')).includes('packets 0')
+  })
+  const whileDropped = (await first.count()).found
+  await nft('node-1', 'delete table inet wall')
+  assert.deepEqual([whileDropped, await answers, (await first.count()).found], [before, 0, before + sockets.length])
+  close(sockets)
 })
 
 test('a node with an old entry for the same ports asks, too: after a reused port, and after a repeated SYN', async () => {

@@ -42,11 +42,11 @@ function start(host: string, command: readonly string[]): Program {
   return program
 }
 
-/** The nodes are a ring: each asks the next one. */
+/** Each node forwards to the next one, so the fourth hop returns a packet to the node at which it arrived. */
 export function listOf(node: number): ConnectionList {
   const next = (node % NODES.length) + 1
   const finds = [`10.0.0.${next}`, `fd00::${next}`].flatMap((asked, family) =>
-    [80, 81].map((port) => ({ ip: ip(ADDRESSES[family] ?? ''), port, ask: [ip(asked), ip(asked), ip(asked)] })),
+    [80, 81].map((port) => ({ ip: ip(ADDRESSES[family] ?? ''), port, ask: NODES.map(() => ip(asked)) })),
   )
   return { finds, rejects: ADDRESSES.map(ip) }
 }
