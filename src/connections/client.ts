@@ -39,7 +39,7 @@ const CURES: Readonly<Record<string, string>> = {
   ENOENT: 'load the kernel modules of nftables for ct, dup, hash, limit and reject',
   ENOTSUP: 'use Linux 5.10 or newer, with nftables',
   EPROTONOSUPPORT: 'load the kernel module nf_tables',
-  E2BIG: `it takes ${MOST_ENTRIES} ports of Services in each IP family; delete Services that have many ports`,
+  E2BIG: `it takes ${MOST_ENTRIES} ports and addresses of Services in each IP family; delete Services that have many ports`,
 }
 
 /**
@@ -64,6 +64,9 @@ export class ConnectionRules {
   #isFull = false
   /** Each waits for a number of `#done`; 0 stands for the next commit. */
   #waiting: { done: number; resolve: () => void }[] = []
+  /** The pending `count`, and how many of this connection were answered before it. */
+  #count: PromiseWithResolvers<number | null> | null = null
+  #countsDone = 0
 
   constructor(options: ConnectionRulesOptions) {
     this.#options = options
@@ -79,6 +82,22 @@ export class ConnectionRules {
     }
     if (this.#entries.changed > this.#entries.size + SPARE_CHANGES) this.#due = 'everything'
     if (this.#due === 'everything') this.#entries.takeChanges()
+  }
+
+  /** Keeps the forwarding entries that a Service has now under the unused name `copy`, until `set` empties that name. */
+  retain(service: string, copy: string): void {
+    this.#entries.retain(service, copy)
+  }
+
+  /**
+   * Resolves to the number of open TCP connections to the listed addresses and ports in this node's conntrack table; null
+   * if the agent is absent or cannot read the table. The agent reads the whole table for it. Wait with a time limit.
+   */
+  countOpenConnections(): Promise<number | null> {
+    if (!this.#socket || this.#phase !== 'running') return Promise.resolve(null)
+    if (!this.#count) this.#socket.write(encodeOrder('count'))
+    this.#count ??= Promise.withResolvers()
+    return this.#count.promise
   }
 
   /** Says that all Services were set. Until then the kernel keeps the rules of the speaker before. */
@@ -134,6 +153,7 @@ export class ConnectionRules {
       why = error.code ?? error.message
     })
     socket.on('close', () => {
+      this.#endCount(0, null)
       if (this.#phase === 'closed') return
       this.#socket = undefined
       this.#due = 'everything'
@@ -159,7 +179,14 @@ export class ConnectionRules {
     for (const waiter of this.#waiting) waiter.done ||= this.#sent
   }
 
-  #hear({ errno, done, counters }: WriterReport): void {
+  #endCount(countsDone: number, openConnections: number | null): void {
+    this.#countsDone = countsDone
+    this.#count?.resolve(openConnections)
+    this.#count = null
+  }
+
+  #hear({ errno, done, counters, countsDone, openConnections }: WriterReport): void {
+    if (countsDone !== this.#countsDone) this.#endCount(countsDone, openConnections)
     this.counters = counters
     this.#done = done
     this.#isFull = errno !== 0 && getSystemErrorName(-errno) === 'E2BIG'

@@ -15,6 +15,8 @@ const asking = (node: number): ConnectionList => ({
 })
 /** Kind, port, and the last byte of the first node to ask. */
 const brief = (record: Buffer) => `${record[0] === 2 ? 'put' : 'delete'} ${record.readUInt16BE(2)} ${record[23]}`
+const isIcmp = (record: Buffer) => record[1] === 128 + 4
+const summarize = (records: readonly Buffer[]) => records.filter((record) => !isIcmp(record)).map(brief)
 
 type Step = [service: string, list: ConnectionList]
 const CASES: [string, Step[], Step, changes: string[], all: string[]][] = [
@@ -50,24 +52,46 @@ for (const [name, before, step, changes, all] of CASES) {
     for (const earlier of before) entries.set(...earlier)
     entries.takeChanges()
     entries.set(...step)
-    assert.deepEqual([entries.takeChanges().map(brief), entries.all().map(brief)], [changes, all])
+    assert.deepEqual([summarize(entries.takeChanges()), summarize(entries.all())], [changes, all])
   })
 }
 
-test('a record is as drawn', () => {
-  const record = encodePut({ ip: ADDRESS, port: 443, ask: [ip('10.0.0.2')] })
-  assert.equal(record.toString('hex'), `020401bb${'c0000201'.padEnd(32, '0')}${'0a000002'.padEnd(96, '0')}`)
+test('Entries adds one entry for the ICMP errors of an address, whatever its number of ports', () => {
+  const entries = new Entries()
+  entries.set('a', { finds: [80, 443].map((port) => ({ ip: ADDRESS, port, ask: [ip('10.0.0.2')] })), rejects: [ADDRESS] })
+  assert.deepEqual(entries.takeChanges().filter(isIcmp).map(brief), ['put 0 2'])
+  entries.set('a', REJECT)
+  assert.deepEqual(entries.takeChanges().filter(isIcmp).map(brief), ['delete 0 0'])
 })
 
-test('a node of another family, or a fourth one, is a bug of the plan', () => {
+test('Entries.retain keeps forwarding entries without the reject rule, and any Service takes precedence', () => {
+  const entries = new Entries()
+  entries.set('old', { ...asking(1), rejects: [ADDRESS] })
+  entries.retain('old', 'copy')
+  entries.set('old', NONE)
+  assert.deepEqual(summarize(entries.all()), ['put 80 1'])
+  entries.set('new', asking(2))
+  assert.deepEqual(summarize(entries.all()), ['put 80 2'])
+  entries.set('copy', NONE)
+  entries.set('new', NONE)
+  assert.deepEqual(entries.all(), [])
+})
+
+test('a record is as drawn', () => {
+  const record = encodePut({ ip: ADDRESS, port: 443, ask: [ip('10.0.0.2')] })
+  assert.equal(record.toString('hex'), `020401bb${'c0000201'.padEnd(32, '0')}${'0a000002'.padEnd(128, '0')}`)
+})
+
+test('a node of another family, or a fifth one, is a bug of the plan', () => {
   assert.throws(() => encodePut({ ip: ADDRESS, port: 80, ask: [ip('fd00::1')] }), RangeError)
-  assert.throws(() => encodePut({ ip: ADDRESS, port: 80, ask: [ADDRESS, ADDRESS, ADDRESS, ADDRESS] }), RangeError)
+  assert.throws(() => encodePut({ ip: ADDRESS, port: 80, ask: Array.from({ length: 5 }, () => ADDRESS) }), RangeError)
 })
 
 test('a report is as drawn; a short one, or one of another version, is none', () => {
-  const bytes = Buffer.from(`0100000200000003${['4', '5', '6', '7'].map((n) => n.padStart(16, '0')).join('')}`, 'hex')
+  const bytes = Buffer.from(`0200000200000003${['4', '5', '6', '7', '800000009'].map((n) => n.padStart(16, '0')).join('')}`, 'hex')
   const counters = { found: 4, passed: 5, limited: 6, blocked: 7 }
-  assert.deepEqual(decodeReport(bytes), { errno: 2, done: 3, counters })
-  assert.equal(decodeReport(bytes.subarray(0, 39)), undefined)
-  assert.equal(decodeReport(bytes.fill(2, 0, 1)), undefined)
+  assert.deepEqual(decodeReport(bytes), { errno: 2, done: 3, counters, countsDone: 8, openConnections: 9 })
+  assert.equal(decodeReport(bytes.fill(0xff, 44))?.openConnections, null)
+  assert.equal(decodeReport(bytes.subarray(0, 47)), undefined)
+  assert.equal(decodeReport(bytes.fill(1, 0, 1)), undefined)
 })

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import { type ConnectionList, encodeDelete, encodePut, entryKey } from './codec.ts'
+import { type ConnectionList, encodeDelete, encodeIcmpPut, encodePut, entryKey, isRejectPut } from './codec.ts'
 
 /**
  * The lists of all Services as records, and what has changed in them. Several Services may name the same entry: they
@@ -10,6 +10,8 @@ export class Entries {
   readonly #lists = new Map<string, readonly string[]>()
   /** Entry → the records that Services have for it. The last one counts. */
   readonly #records = new Map<string, string[]>()
+  /** The names in `#lists` that `retain` has made. */
+  readonly #copies = new Set<string>()
   readonly #changes = new Map<string, Buffer>()
 
   /** The number of entries, of both families. */
@@ -25,14 +27,33 @@ export class Entries {
   /** Replaces the list of a Service. Returns whether the list differs from the one before. */
   set(service: string, { finds, rejects }: ConnectionList): boolean {
     const puts = [...finds, ...rejects.map((ip) => ({ ip, port: 0, ask: [] }))].map(encodePut)
+    // All ports of an address have the same targets, so any of them gives those of its ICMP errors.
+    const byAddress = new Map(finds.map((entry) => [`${entry.ip.family} ${entry.ip.bits}`, entry]))
+    for (const { ip, ask } of byAddress.values()) if (ask.length > 0) puts.push(encodeIcmpPut(ip, ask))
     const records = puts.map((put) => put.toString('latin1'))
     const before = this.#lists.get(service) ?? []
     if (before.length === records.length && before.every((record, index) => record === records[index])) return false
     if (records.length === 0) this.#lists.delete(service)
     else this.#lists.set(service, records)
-    for (const record of before) this.#change(record, (all) => all.toSpliced(all.indexOf(record), 1))
+    // A retained copy stands before the equal record of a Service, and must stay there when that Service goes.
+    const find = (all: readonly string[], record: string) =>
+      this.#copies.has(service) ? all.indexOf(record) : all.lastIndexOf(record)
+    for (const record of before) this.#change(record, (all) => all.toSpliced(find(all, record), 1))
+    this.#copies.delete(service)
     for (const record of records) this.#change(record, (all) => [...all, record])
     return true
+  }
+
+  /**
+   * Copies the forwarding entries of a Service to the unused name `copy`, where they stay until that name is set to an empty
+   * list. The entries of any Service take precedence over them, so the kernel's rules do not change.
+   */
+  retain(service: string, copy: string): void {
+    const records = (this.#lists.get(service) ?? []).filter((record) => !isRejectPut(Buffer.from(record, 'latin1')))
+    if (records.length === 0) return
+    this.#lists.set(copy, records)
+    this.#copies.add(copy)
+    for (const record of records) this.#records.get(entryKey(Buffer.from(record, 'latin1')))?.unshift(record)
   }
 
   /** Returns a `put` or `delete` for each entry that was touched since the last call, and forgets them. */

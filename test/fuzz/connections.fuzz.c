@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "../../src/connections/native/conntrack.h"
 #include "../../src/connections/native/list.h"
 #include "../../src/connections/native/nftables.h"
 
@@ -16,7 +17,8 @@ static void settle(struct list *list, size_t address_bytes) {
     listed += entry->wanted.listed;
     assert(!is_zero(entry->key.address, address_bytes));
     assert(is_zero(entry->key.address + address_bytes, 16 - address_bytes));
-    if (!entry->wanted.listed || is_zero(entry->key.port, 2))
+    assert(!entry->key.is_icmp || is_zero(entry->key.port, 2));
+    if (!entry->wanted.listed || (is_zero(entry->key.port, 2) && !entry->key.is_icmp))
       assert(is_zero((const uint8_t *)entry->wanted.ask, sizeof entry->wanted.ask));
   }
   assert(list->count == listed);
@@ -29,6 +31,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t length) {
     settle(&lists.of[IPV4], 4);
     settle(&lists.of[IPV6], 16);
   }
+  for (int family = 0; family < FAMILIES; family++) conntrack_is_open((struct span){bytes, length}, &lists.of[family]);
   for (int family = 0; family < FAMILIES; family++) list_clear(&lists.of[family]);
 
   struct span value = nft_find(nft_find((struct span){bytes, length}, 1), 1);

@@ -28,7 +28,7 @@ import {
 } from './connections-scene.ts'
 
 const writers = await buildScene(process.argv.length > 2 ? process.argv.slice(2) : undefined)
-const [first, second, third, fourth] = writers
+const [first, second, third] = writers
 after(leave)
 
 const sum = async (name: 'found' | 'passed') =>
@@ -142,12 +142,12 @@ test('a connection that no node knows gets a reset, and a packet is forwarded fo
 
 test('the client gets its reset also if the last node gives the packet to a dead Pod', async () => {
   const sockets = await openAt(1, 2)
-  await fourth.tell(listOf(2)) // so the search ends at node-3
+  await third.tell(listOf(1)) // so node-1 never sees the packets
   await nft('pod-4', 'table inet dead { chain in { type filter hook input priority 0; tcp dport 80 drop; }; }')
   await moveTo(2)
   assert.equal(await broken(sockets), 8)
   await nft('pod-4', 'flush ruleset')
-  await fourth.tell()
+  await third.tell()
 })
 
 test('a connection whose conntrack entry is lost survives on its node, as it does without forwarding', async () => {
@@ -194,6 +194,18 @@ test('a connection counts as forwarded only when its packets are delivered to th
   await nft('node-1', 'delete table inet wall')
   assert.deepEqual([whileDropped, await answers, (await first.count()).found], [before, 0, before + sockets.length])
   close(sockets)
+})
+
+test('the agent counts the open connections that entered at its node, also after they have moved', async () => {
+  await run(['ip', '-all', 'netns', 'exec', 'conntrack', '--flush'])
+  const sockets = await openAt(1, 3)
+  await moveTo(2)
+  assert.equal(await broken(sockets), 0)
+  // Node-4 has conntrack entries for the connections to its Pod, but they did not enter there.
+  const counts = await Promise.all(writers.map(({ rules }) => rules.countOpenConnections()))
+  assert.deepEqual(counts, [12, 0, 0, 0])
+  close(sockets)
+  await eventually('closed connections are not counted', async () => (await first.rules.countOpenConnections()) === 0)
 })
 
 test('a node with an old entry for the same ports asks, too: after a reused port, and after a repeated SYN', async () => {

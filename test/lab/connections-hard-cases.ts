@@ -97,6 +97,13 @@ test('where conntrack is not loose, nothing breaks', async () => {
   await everywhere(['sysctl', '-w', 'net.netfilter.nf_conntrack_tcp_loose=1'])
 })
 
+test('the agent counts open connections in a conntrack table that needs many netlink messages', async () => {
+  await run(inside('node-1', 'conntrack', '--flush'))
+  const sockets = await openAt(1, 100)
+  assert.equal(await first.rules.countOpenConnections(), 400)
+  close(sockets)
+})
+
 test('streams of large packets go on while the address moves', async () => {
   const sockets = await openAt(1, 1)
   const bytes = Buffer.alloc(4 << 20)
@@ -170,7 +177,7 @@ async function elements(): Promise<string[]> {
   const found = []
   for (const family of await first.tables()) {
     const table = await listed('node-1', 'table', family, 'metallb')
-    for (const [, set, list = ''] of table.matchAll(/ (services|ask\d|rejected) \{[^{}]*elements = \{([^}]*)/g)) {
+    for (const [, set, list = ''] of table.matchAll(/ (services|ask\d|rejected|icmp_addresses|icmp\d) \{[^{}]*elements = \{([^}]*)/g)) {
       found.push(...list.split(',').map((element) => `${set} ${element.trim().replaceAll(/ [.:] /g, ' ')}`))
     }
   }
@@ -181,6 +188,12 @@ function elementsOf(lists: readonly ConnectionList[]): string[] {
   return lists
     .flatMap(({ finds, rejects }) => [
       ...rejects.map((address) => `rejected ${formatIp(address)}`),
+      ...new Set(
+        finds.flatMap(({ ip: address, ask }) => [
+          ...(ask.length > 0 ? [`icmp_addresses ${formatIp(address)}`] : []),
+          ...ask.slice(0, 3).map((node, hop) => `icmp${hop} ${formatIp(address)} ${formatIp(node)}`),
+        ]),
+      ),
       ...finds.flatMap(({ ip: address, port, ask }) => [
         `services ${formatIp(address)} ${port}`,
         ...ask.map((node, pass) => `ask${pass} ${formatIp(address)} ${port} ${formatIp(node)}`),

@@ -147,6 +147,7 @@ export async function buildScene(uplinks: readonly string[] = ['cable']): Promis
     'link add switch type bridge mcast_snooping 0',
     ...addressed('switch', '10.0.0.254/24', 'fd00::254'),
     ...addressed('outside', '198.51.100.1/24', 'fd01::1'),
+    'route add blackhole 198.18.0.0/15', // Without it, the resets for a flood would cause ICMP errors, which are forwarded too.
     ...NODES.flatMap((node) => plugged(node, uplinkOf(node))),
   ])
   await Promise.all(NODES.map((node) => buildNode(node, uplinkOf(node))))

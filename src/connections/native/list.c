@@ -6,7 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { WHOLE = 1, PUT, DELETE, COMMIT, REMOVE };
+enum { WHOLE = 1, PUT, DELETE, COMMIT, REMOVE, COUNT };
+enum { ICMP_FLAG = 0x80 };
 enum { AT_FAMILY = 1, AT_PORT = 2, AT_ADDRESS = 4, AT_ASK = 20 };
 
 bool is_zero(const uint8_t *bytes, size_t length) {
@@ -38,6 +39,11 @@ struct list_entry *list_touch(struct list *list, const struct key *key) {
   }
   touch(list, entry);
   return entry;
+}
+
+bool list_has(const struct list *list, const struct key *key) {
+  struct list_entry **found = tfind(key, &list->tree, compare);
+  return found && (*found)->wanted.listed;
 }
 
 void list_settle_first(struct list *list) {
@@ -72,18 +78,22 @@ void list_clear(struct list *list) {
   *list = (struct list){0};
 }
 
+static int read_family(const uint8_t *record) { return record[AT_FAMILY] & ~ICMP_FLAG; }
+
 /* Whether a `put` or `delete` has a family, an address, and zeros wherever the format says so. */
 static bool is_entry(const uint8_t *record) {
-  if (record[AT_FAMILY] != 4 && record[AT_FAMILY] != 6) return false;
+  if (read_family(record) != 4 && read_family(record) != 6) return false;
   if (is_zero(record + AT_ADDRESS, 16)) return false;
-  for (int at = AT_ADDRESS; record[AT_FAMILY] == 4 && at < RECORD_BYTES; at += 16)
+  for (int at = AT_ADDRESS; read_family(record) == 4 && at < RECORD_BYTES; at += 16)
     if (!is_zero(record + at + 4, 12)) return false;
-  bool may_ask = record[0] == PUT && !is_zero(record + AT_PORT, 2);
+  bool is_icmp = record[AT_FAMILY] & ICMP_FLAG, has_port = !is_zero(record + AT_PORT, 2);
+  if (is_icmp && has_port) return false;
+  bool may_ask = record[0] == PUT && (is_icmp || has_port);
   return may_ask || is_zero(record + AT_ASK, RECORD_BYTES - AT_ASK);
 }
 
 static void read_entry(struct list *list, const uint8_t *record) {
-  struct key key;
+  struct key key = {.is_icmp = record[AT_FAMILY] & ICMP_FLAG};
   memcpy(key.address, record + AT_ADDRESS, sizeof key.address);
   memcpy(key.port, record + AT_PORT, sizeof key.port);
   bool put = record[0] == PUT;
@@ -98,11 +108,12 @@ static void read_entry(struct list *list, const uint8_t *record) {
 enum order lists_read(struct lists *lists, const uint8_t record[RECORD_BYTES]) {
   if (record[0] == PUT || record[0] == DELETE) {
     if (!lists->begun || !is_entry(record)) return ORDER_MALFORMED;
-    read_entry(&lists->of[record[AT_FAMILY] == 4 ? IPV4 : IPV6], record);
+    read_entry(&lists->of[read_family(record) == 4 ? IPV4 : IPV6], record);
     return ORDER_NONE;
   }
   if (!is_zero(record + 1, RECORD_BYTES - 1)) return ORDER_MALFORMED;
   if (record[0] == COMMIT) return lists->begun ? ORDER_COMMIT : ORDER_MALFORMED;
+  if (record[0] == COUNT) return ORDER_COUNT;
   if (record[0] != WHOLE && record[0] != REMOVE) return ORDER_MALFORMED;
   lists->begun = record[0] == WHOLE;
   for (struct list *list = lists->of; list < lists->of + FAMILIES; list++) {

@@ -10,8 +10,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define RECORD_BYTES 68
-#define MOST_PASSES 3
+#define RECORD_BYTES 84
+/* Three hops look for the connection, and the fourth returns the packet to the node at which it arrived. */
+#define MOST_PASSES 4
 /* In each family. While a whole list replaces another, the entries of both count. */
 #ifndef MOST_ENTRIES
 #define MOST_ENTRIES 131072
@@ -21,7 +22,8 @@ enum { IPV4, IPV6, FAMILIES };
 
 struct key {
   uint8_t address[16];
-  uint8_t port[2]; /* big-endian; 0: the reject rule */
+  uint8_t port[2]; /* big-endian; 0: the reject rule, unless `is_icmp` is set */
+  bool is_icmp;    /* the entry forwards the ICMP errors for the address, and has no port */
 };
 
 struct value {
@@ -50,13 +52,16 @@ struct lists {
   bool begun; /* this connection has sent `whole`, so differences have a base */
 };
 
-enum order { ORDER_MALFORMED, ORDER_NONE, ORDER_COMMIT, ORDER_REMOVE };
+enum order { ORDER_MALFORMED, ORDER_NONE, ORDER_COMMIT, ORDER_REMOVE, ORDER_COUNT };
 
 /* Applies one record, and returns what the caller has to do. A malformed record changes nothing. */
 enum order lists_read(struct lists *lists, const uint8_t record[RECORD_BYTES]);
 
 /* Finds or adds an entry, and marks it as touched. Returns NULL if the list is full. */
 struct list_entry *list_touch(struct list *list, const struct key *key);
+
+/* Returns whether the speaker wants this entry. */
+bool list_has(const struct list *list, const struct key *key);
 
 /* Takes the first of the touched entries for written, and frees it if nobody wants it. */
 void list_settle_first(struct list *list);

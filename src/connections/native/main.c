@@ -16,9 +16,11 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "conntrack.h"
 #include "table.h"
 
 #define CHECK_MS 1000
+#define UNKNOWN_COUNT UINT32_MAX
 
 static const char USAGE[] =
     "Usage: connections [FLAG...]\n"
@@ -34,8 +36,9 @@ struct report {
   uint16_t error;
   uint32_t done;
   uint64_t counters[COUNTERS];
+  uint32_t counts_done, open_connections;
 };
-_Static_assert(sizeof(struct report) == 40, "a report has no padding");
+_Static_assert(sizeof(struct report) == 48, "a report has no padding");
 
 static struct settings settings = {.packets_a_second = 100000, .lifetime_s = 3600};
 static struct lists lists;
@@ -52,7 +55,7 @@ static struct speaker {
   int socket;
   uint8_t unread[256 * RECORD_BYTES];
   size_t length;
-  uint32_t done;
+  uint32_t done, counts_done, open_connections;
   struct report told;
 } speaker = {.socket = -1};
 
@@ -111,7 +114,9 @@ static void hang_up(void) {
 /* Sends the report if it has changed. A speaker that has not read hundreds of them connects again when it wakes. */
 static void report(void) {
   if (speaker.socket < 0) return;
-  struct report now = {.version = 1, .error = htobe16((uint16_t)last_error), .done = htobe32(speaker.done)};
+  struct report now = {.version = 2, .error = htobe16((uint16_t)last_error), .done = htobe32(speaker.done)};
+  now.counts_done = htobe32(speaker.counts_done);
+  now.open_connections = htobe32(speaker.open_connections);
   for (int family = 0; family < FAMILIES; family++) table_count(&tables[family], now.counters);
   for (int counter = 0; counter < COUNTERS; counter++) now.counters[counter] = htobe64(now.counters[counter]);
   if (memcmp(&now, &speaker.told, sizeof now) == 0) return;
@@ -129,6 +134,16 @@ static void check(void) {
   report();
 }
 
+/* Without a complete list, the addresses whose connections count are not known. */
+static void count_open_connections(void) {
+  uint32_t count = 0;
+  int error = complete ? 0 : EAGAIN;
+  for (int family = 0; family < FAMILIES && !error; family++)
+    error = conntrack_count_open(FAMILY[family].number, &lists.of[family], &count);
+  speaker.open_connections = error ? UNKNOWN_COUNT : count;
+  speaker.counts_done++;
+}
+
 static void read_records(void) {
   ssize_t got = recv(speaker.socket, speaker.unread + speaker.length, sizeof speaker.unread - speaker.length, 0);
   if (got <= 0) {
@@ -137,6 +152,7 @@ static void read_records(void) {
   }
   size_t length = speaker.length + (size_t)got, at = 0;
   uint32_t done = speaker.done;
+  bool wants_count = false;
   for (; at + RECORD_BYTES <= length; at += RECORD_BYTES) {
     enum order order = lists_read(&lists, speaker.unread + at);
     if (order == ORDER_MALFORMED) {
@@ -144,6 +160,8 @@ static void read_records(void) {
       hang_up();
       return;
     }
+    wants_count |= order == ORDER_COUNT;
+    if (order == ORDER_COUNT) continue;
     complete = order == ORDER_COMMIT;
     speaker.done += order != ORDER_NONE;
     if (order == ORDER_COMMIT) write_tables();
@@ -151,7 +169,8 @@ static void read_records(void) {
   }
   speaker.length = length - at;
   memmove(speaker.unread, speaker.unread + at, speaker.length);
-  if (speaker.done != done) report();
+  if (wants_count) count_open_connections();
+  if (speaker.done != done || wants_count) report();
 }
 
 /* After a signal we serve the speaker until it leaves: its last word may be `remove`. A second signal ends us. */

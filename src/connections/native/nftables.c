@@ -6,6 +6,7 @@
 #include <endian.h>
 #include <errno.h>
 #include <linux/netfilter/nfnetlink.h>
+#include <linux/netfilter/nfnetlink_conntrack.h>
 #include <linux/netlink.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -57,6 +58,11 @@ void nft_begin_question(uint8_t family) {
 void nft_begin_transaction(uint8_t family) {
   nft_begin_question(family);
   begin_message(NFNL_MSG_BATCH_BEGIN, 0);
+}
+
+void nft_begin_conntrack_dump(uint8_t family) {
+  nft_begin_question(family);
+  begin_message(NFNL_SUBSYS_CTNETLINK << 8 | IPCTNL_MSG_CT_GET, NLM_F_DUMP);
 }
 
 static uint16_t flags_of(int type) {

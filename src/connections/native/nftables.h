@@ -21,6 +21,9 @@
 void nft_begin_transaction(uint8_t family);
 void nft_begin_question(uint8_t family);
 
+/* Begins a request for all conntrack entries of a family, which uses the same socket. Send it with `nft_ask`. */
+void nft_begin_conntrack_dump(uint8_t family);
+
 /* Begins a message (NFT_MSG_*), and ends the one before with all its nests. */
 void nft_message(int type);
 void nft_bytes(int type, const void *bytes, size_t length);

@@ -2,12 +2,14 @@
 /*
  * `nft list table ip metallb` on a node shows these rules in the words of `nft`.
  *
- * The time to live counts the passes. The first node lowers it to 10, each copy has one less, and what arrives with 7
- * is not passed on. No rule raises it, so no packet can circle, whatever the nodes believe.
+ * The time to live counts the passes. The first node lowers it to 10, and each copy has one less. What arrives with 7
+ * has been on four nodes. It returns to the first of them with 6, where kube-proxy gets it as it would without these
+ * rules. No rule raises the time to live, so no packet can circle, whatever the nodes believe.
  *
  * A packet is doubtful if it does not fit the entry that a node has for its ports. Either the entry is old, and another
  * node has the connection, or the packet is a stray of a connection that lives. Its passes count from 6 down to 3. If
- * no node knows it, it is dropped: kube-proxy would give it to a Pod, whose reset could end the connection.
+ * no node knows it, it is dropped: kube-proxy would give it to a Pod, whose reset could end the connection. Such a
+ * packet has the 6 only inside a node, so one that arrives with 6 is always a returned one.
  */
 #include "rules.h"
 
@@ -16,7 +18,9 @@
 #include <linux/netfilter/nf_conntrack_tuple_common.h>
 
 #define FIRST_TTL 10
-#define DOUBTFUL_TTL (FIRST_TTL - MOST_PASSES - 1)
+#define RETURN_HOP (MOST_PASSES - 1)
+#define RETURNED_TTL (FIRST_TTL - MOST_PASSES)
+#define DOUBTFUL_TTL RETURNED_TTL
 #define NETWORK NFT_PAYLOAD_NETWORK_HEADER
 #define TRANSPORT NFT_PAYLOAD_TRANSPORT_HEADER
 
@@ -31,13 +35,17 @@ enum {
 };
 
 const struct family FAMILY[FAMILIES] = {
-    [IPV4] = {NFPROTO_IPV4, {NETWORK, 12, 4}, {NETWORK, 16, 4}, {NETWORK, 8, 1}, 10, TYPE_IPV4, 4, 3},
-    [IPV6] = {NFPROTO_IPV6, {NETWORK, 8, 16}, {NETWORK, 24, 16}, {NETWORK, 7, 1}, 0, TYPE_IPV6, 8, 4},
+    [IPV4] = {NFPROTO_IPV4, {NETWORK, 12, 4}, {NETWORK, 16, 4}, {NETWORK, 8, 1}, 10, TYPE_IPV4, 4, 3,
+              IPPROTO_ICMP, {3, 11, 12}, {TRANSPORT, 8 + 9, 1}}, /* RFC 792 */
+    [IPV6] = {NFPROTO_IPV6, {NETWORK, 8, 16}, {NETWORK, 24, 16}, {NETWORK, 7, 1}, 0, TYPE_IPV6, 8, 4,
+              IPPROTO_ICMPV6, {1, 2, 3, 4}, {TRANSPORT, 8 + 6, 1}}, /* RFC 4443 §3 */
 };
-const char *const ASK[MOST_PASSES] = {"ask0", "ask1", "ask2"};
+const char *const ASK[MOST_PASSES] = {"ask0", "ask1", "ask2", "ask3"};
+const char *const ICMP_TARGETS[MOST_PASSES] = {"icmp0", "icmp1", "icmp2", NULL}; /* an ICMP error does not return */
 const char *const COUNTER[COUNTERS] = {"found", "passed", "limited", "blocked"};
 
 static const struct field SOURCE_PORT = {TRANSPORT, 0, 2}, PORT = {TRANSPORT, 2, 2}, FLAGS = {TRANSPORT, 13, 1};
+static const struct field ICMP_TYPE = {TRANSPORT, 0, 1};
 
 static void add_set(const char *name, uint32_t key_type, uint32_t key_length, uint32_t flags) {
   nft_message(NFT_MSG_NEWSET);
@@ -57,15 +65,19 @@ static void add_memory(const char *name, uint32_t key_type, uint32_t key_length,
   nft_u32(NFTA_SET_DESC_SIZE, size);
 }
 
+static void add_target_map(const struct family *family, const char *name, uint32_t key_type, uint32_t key_length) {
+  add_set(name, key_type, key_length, NFT_SET_MAP);
+  nft_u32(NFTA_SET_DATA_TYPE, family->address_type);
+  nft_u32(NFTA_SET_DATA_LEN, family->destination.length);
+}
+
 static void add_sets(const struct family *family) {
   uint32_t length = family->destination.length;
   uint32_t with_port = family->address_type << 6 | TYPE_PORT;
   add_set(SERVICES, with_port, length + 4, 0);
-  for (int pass = 0; pass < MOST_PASSES; pass++) {
-    add_set(ASK[pass], with_port, length + 4, NFT_SET_MAP);
-    nft_u32(NFTA_SET_DATA_TYPE, family->address_type);
-    nft_u32(NFTA_SET_DATA_LEN, length);
-  }
+  for (int hop = 0; hop < MOST_PASSES; hop++) add_target_map(family, ASK[hop], with_port, length + 4);
+  add_set(ICMP_ADDRESSES, family->address_type, length, 0);
+  for (int hop = 0; hop < RETURN_HOP; hop++) add_target_map(family, ICMP_TARGETS[hop], family->address_type, length);
   add_set(REJECTED, family->address_type, length, 0);
   add_set(ALIVE, TYPE_PACKET, 1, NFT_SET_TIMEOUT);
   add_memory("clients", TYPE_MARK, 4, 4096, 60);
@@ -96,6 +108,11 @@ static void if_tcp(void) {
   if_byte(NFT_CMP_EQ, IPPROTO_TCP);
 }
 
+static void if_icmp(const struct family *family) {
+  load_meta(NFT_META_L4PROTO);
+  if_byte(NFT_CMP_EQ, family->icmp_protocol);
+}
+
 static void if_flags(uint32_t comparison, uint8_t flags) {
   if_tcp();
   load_fields(&FLAGS, 1);
@@ -117,16 +134,8 @@ static void load_service(const struct family *family) {
   load_fields((struct field[]){family->destination, PORT}, 2);
 }
 
-/* Every packet passes the first two rules. One of a known connection fails the first condition of each. */
+/* Every packet passes the first rule. One of a known connection fails its condition. */
 static void sort_packets(const struct family *family) {
-  rule("prerouting");
-  if_ttl(family, NFT_CMP_LT, FIRST_TTL);
-  if_conntrack(NFT_CT_STATE, ESTABLISHED);
-  if_conntrack(NFT_CT_STATUS, IPS_DST_NAT);
-  load_conntrack(NFT_CT_DIRECTION);
-  if_byte(NFT_CMP_EQ, IP_CT_DIR_ORIGINAL);
-  verdict(NFT_GOTO, "known");
-
   rule("prerouting");
   if_conntrack(NFT_CT_STATE, NEW | INVALID);
   verdict(NFT_GOTO, "unknown");
@@ -140,9 +149,39 @@ static void sort_packets(const struct family *family) {
   if_in(SERVICES);
   if_alive();
   verdict(NFT_GOTO, "search");
+
+  /* An ICMP error that quotes a TCP segment of an unknown connection is invalid here, and related on the node that has
+   * the connection. Without it, the Pod would never learn of a smaller MTU on the path (RFC 1191, RFC 8201). */
+  for (size_t i = 0; i < sizeof family->icmp_errors && family->icmp_errors[i]; i++) {
+    rule("unknown");
+    if_icmp(family);
+    load_fields(&ICMP_TYPE, 1);
+    if_byte(NFT_CMP_EQ, family->icmp_errors[i]);
+    load_fields(&family->quoted_protocol, 1);
+    if_byte(NFT_CMP_EQ, IPPROTO_TCP);
+    load_fields(&family->destination, 1);
+    if_in(ICMP_ADDRESSES);
+    if_alive();
+    verdict(NFT_GOTO, "search");
+  }
 }
 
+/* `first_ttl`: the time to live that a packet has in this chain if it arrived with FIRST_TTL. */
+static void match_delivered(const struct family *family, const char *chain, uint8_t first_ttl) {
+  rule(chain);
+  if_ttl(family, NFT_CMP_LT, first_ttl);
+  if_conntrack(NFT_CT_STATE, ESTABLISHED);
+  if_conntrack(NFT_CT_STATUS, IPS_DST_NAT);
+  load_conntrack(NFT_CT_DIRECTION);
+  if_byte(NFT_CMP_EQ, IP_CT_DIR_ORIGINAL);
+  verdict(NFT_GOTO, "known");
+}
+
+/* Counts after routing and the firewall, so that a packet which either of them drops does not count as delivered. */
 static void count_found(const struct family *family) {
+  match_delivered(family, "input", FIRST_TTL);
+  match_delivered(family, "postrouting", FIRST_TTL - 1);
+
   const struct field connection[] = {family->source, SOURCE_PORT, family->destination, PORT};
   rule("known");
   if_tcp();
@@ -184,6 +223,46 @@ static void send_by_ttl(const struct family *family, int ttl, const char *map) {
   verdict(NFT_GOTO, "copied");
 }
 
+static void forward_icmp_error(const struct family *family, int hop) {
+  rule("search");
+  if_ttl(family, NFT_CMP_EQ, (uint8_t)(FIRST_TTL - hop));
+  if_icmp(family);
+  load_fields(&family->destination, 1);
+  load_from_map(ICMP_TARGETS[hop]);
+  send_copy();
+  verdict(NFT_GOTO, "copied");
+}
+
+/*
+ * No other node has the connection. The node at which the packet arrived may have lost its conntrack entry while its Pod
+ * still has the socket, so the packet returns there. An invalid packet stays: it may belong to a live connection of this
+ * node, which the reset of another Pod would end.
+ */
+static void return_to_first_node(const struct family *family) {
+  rule("search");
+  if_ttl(family, NFT_CMP_EQ, FIRST_TTL - RETURN_HOP);
+  if_conntrack(NFT_CT_STATE, NEW);
+  load_service(family);
+  load_from_map(ASK[RETURN_HOP]);
+  send_copy();
+  verdict(NFT_GOTO, "copied");
+}
+
+/*
+ * Nobody has the connection, so kube-proxy gives the packet to a Pod, which resumes the connection or resets it. If conntrack
+ * has an entry already, that Pod has not answered. A masqueraded entry may lead to a dead node, would send all packets there,
+ * and cannot resume a connection, because its source port is random. Any other entry leads to a Pod of this node, which
+ * may only be slow, or have had nothing to answer.
+ */
+static void reset_unanswered(void) {
+  rule("unclaimed");
+  if_conntrack(NFT_CT_STATE, NEW);
+  if_conntrack(NFT_CT_STATUS, IPS_CONFIRMED);
+  if_conntrack(NFT_CT_STATUS, IPS_SRC_NAT);
+  if_tcp();
+  reject(NFT_REJECT_TCP_RST, 0);
+}
+
 static void drop_doubtful(const struct family *family, const char *chain) {
   rule(chain);
   if_ttl(family, NFT_CMP_LTE, DOUBTFUL_TTL);
@@ -195,7 +274,13 @@ static void pass_on(const struct family *family, bool loose) {
   if_ttl(family, NFT_CMP_GT, FIRST_TTL);
   store_byte(family->time_to_live, FIRST_TTL, family->checksum_offset);
 
-  for (int pass = 0; pass < MOST_PASSES; pass++) {
+  rule("search");
+  if_ttl(family, NFT_CMP_EQ, RETURNED_TTL);
+  if_conntrack(NFT_CT_STATE, NEW);
+  verdict(NFT_GOTO, "unclaimed");
+
+  for (int pass = 0; pass < RETURN_HOP; pass++) {
+    forward_icmp_error(family, pass);
     /* Of the packets without an entry, a loose conntrack calls only FIN and RST invalid. A strict one calls all of them
      * invalid, so kube-proxy gives none to a Pod. */
     if (loose) {
@@ -208,15 +293,13 @@ static void pass_on(const struct family *family, bool loose) {
     send_by_ttl(family, FIRST_TTL - pass, ASK[pass]);
     send_by_ttl(family, DOUBTFUL_TTL - pass, ASK[pass]);
   }
+  return_to_first_node(family);
   drop_doubtful(family, "search");
 
-  /* Nobody has the connection, so kube-proxy gives the packet to a Pod, which resets it. If conntrack has an entry
-   * already, that Pod has not answered. It may be on a dead node, and the entry would send all packets there. */
   rule("search");
-  if_ttl(family, NFT_CMP_EQ, FIRST_TTL - MOST_PASSES);
-  if_conntrack(NFT_CT_STATUS, IPS_CONFIRMED);
-  if_tcp();
-  reject(NFT_REJECT_TCP_RST, 0);
+  if_ttl(family, NFT_CMP_EQ, FIRST_TTL - RETURN_HOP);
+  verdict(NFT_GOTO, "unclaimed");
+  reset_unanswered();
 
   /* The copy has been through the hook `output` when `send_copy` returns. If no copy has come out for a second,
    * a firewall drops them. Then kube-proxy gets the packet, as without us, and the client is not left waiting. */
@@ -268,7 +351,9 @@ void rules_write(const struct family *family, const struct settings *settings) {
   add_hook("prerouting", NF_INET_PRE_ROUTING, -140); /* after conntrack (-200), before kube-proxy (-100) */
   add_hook("forward", NF_INET_FORWARD, 10);          /* after firewalls (0), which may prefer to drop in silence */
   add_hook("output", NF_INET_LOCAL_OUT, 400);        /* after firewalls, too */
-  static const char *const chains[] = {"known", "unknown", "search", "copied", "unserved"};
+  add_hook("input", NF_INET_LOCAL_IN, 90);           /* after firewalls, before source NAT (100) */
+  add_hook("postrouting", NF_INET_POST_ROUTING, 90);
+  static const char *const chains[] = {"known", "unknown", "search", "unclaimed", "copied", "unserved"};
   for (size_t i = 0; i < sizeof chains / sizeof *chains; i++) add_chain(chains[i]);
 
   sort_packets(family);

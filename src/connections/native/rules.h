@@ -13,6 +13,9 @@ struct family {
   uint32_t address_type; /* by which `nft list` prints keys */
   uint32_t client_bytes; /* so many bytes of the source address name one client */
   uint8_t port_unreachable;
+  uint8_t icmp_protocol;
+  uint8_t icmp_errors[4];       /* the types of ICMP errors that concern TCP; 0 ends the list */
+  struct field quoted_protocol; /* in the IP header that an ICMP error quotes */
 };
 
 extern const struct family FAMILY[FAMILIES];
@@ -21,6 +24,9 @@ extern const struct family FAMILY[FAMILIES];
 #define SERVICES "services"
 extern const char *const ASK[MOST_PASSES];
 #define REJECTED "rejected"
+/* The same for ICMP errors, by address alone: `nft` could not load a saved rule that looks up the quoted port. */
+#define ICMP_ADDRESSES "icmp_addresses"
+extern const char *const ICMP_TARGETS[MOST_PASSES];
 /* Holds the packet type `host` for a limited time. The rules leave all packets alone when it has expired. */
 #define ALIVE "alive"
 

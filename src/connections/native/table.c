@@ -20,17 +20,19 @@ static void write_entry(const struct list_entry *entry, size_t length) {
   uint8_t key[20] = {0};
   memcpy(key, entry->key.address, length);
   memcpy(key + length, entry->key.port, sizeof entry->key.port);
+  const char *const *maps = entry->key.is_icmp ? ICMP_TARGETS : ASK;
+  size_t key_length = is_zero(entry->key.port, sizeof entry->key.port) ? length : length + 4;
   if (entry->wanted.listed != entry->written.listed) {
     int type = entry->wanted.listed ? NFT_MSG_NEWSETELEM : NFT_MSG_DELSETELEM;
-    if (is_zero(entry->key.port, sizeof entry->key.port)) begin_element(type, REJECTED, key, length);
-    else begin_element(type, SERVICES, key, length + 4);
+    const char *set = entry->key.is_icmp ? ICMP_ADDRESSES : key_length == length ? REJECTED : SERVICES;
+    begin_element(type, set, key, key_length);
   }
-  for (int pass = 0; pass < MOST_PASSES; pass++) {
+  for (int pass = 0; pass < MOST_PASSES && maps[pass]; pass++) {
     const uint8_t *wanted = entry->wanted.ask[pass], *written = entry->written.ask[pass];
     if (memcmp(wanted, written, length) == 0) continue;
-    if (!is_zero(written, length)) begin_element(NFT_MSG_DELSETELEM, ASK[pass], key, length + 4);
+    if (!is_zero(written, length)) begin_element(NFT_MSG_DELSETELEM, maps[pass], key, key_length);
     if (is_zero(wanted, length)) continue;
-    begin_element(NFT_MSG_NEWSETELEM, ASK[pass], key, length + 4);
+    begin_element(NFT_MSG_NEWSETELEM, maps[pass], key, key_length);
     nft_data(NFTA_SET_ELEM_DATA, wanted, length);
   }
 }
@@ -82,6 +84,7 @@ static int read_fingerprint(const struct table *table, uint64_t *hash) {
 struct reading {
   struct table *table;
   int pass; /* of the map; -1 for a set */
+  bool is_icmp;
 };
 
 static void hear_elements(struct span attributes, void *context) {
@@ -92,7 +95,7 @@ static void hear_elements(struct span attributes, void *context) {
     struct span bytes = nft_find(nft_find(element, NFTA_SET_ELEM_KEY), NFTA_DATA_VALUE);
     struct span node = nft_find(nft_find(element, NFTA_SET_ELEM_DATA), NFTA_DATA_VALUE);
     if (bytes.length != length && bytes.length != length + 4) continue;
-    struct key key = {0};
+    struct key key = {.is_icmp = reading->is_icmp};
     memcpy(key.address, bytes.bytes, length);
     if (bytes.length > length) memcpy(key.port, bytes.bytes + length, sizeof key.port);
     if (bytes.length > length && is_zero(key.port, sizeof key.port)) continue; /* not ours, and no reject rule */
@@ -102,11 +105,11 @@ static void hear_elements(struct span attributes, void *context) {
   }
 }
 
-static int read_elements(struct table *table, const char *set, int pass) {
+static int read_elements(struct table *table, const char *set, int pass, bool is_icmp) {
   nft_begin_question(table->family->number);
   nft_message(NFT_MSG_GETSETELEM);
   nft_name(NFTA_SET_ELEM_LIST_SET, set);
-  return nft_ask(hear_elements, &(struct reading){table, pass});
+  return nft_ask(hear_elements, &(struct reading){table, pass, is_icmp});
 }
 
 static int write_rules(struct table *table, bool anew) {
@@ -125,10 +128,13 @@ static int take_over(struct table *table) {
   if (error && write_rules(table, true) != 0) return error; /* sets of another version do not fit our rules */
   list_forget_written(table->list);
   if ((error = read_fingerprint(table, &table->fingerprint))) return error;
-  for (int pass = 0; pass < MOST_PASSES; pass++)
-    if ((error = read_elements(table, ASK[pass], pass))) return error;
-  if ((error = read_elements(table, SERVICES, -1))) return error;
-  return read_elements(table, REJECTED, -1);
+  for (int pass = 0; pass < MOST_PASSES; pass++) {
+    if ((error = read_elements(table, ASK[pass], pass, false))) return error;
+    if (ICMP_TARGETS[pass] && (error = read_elements(table, ICMP_TARGETS[pass], pass, true))) return error;
+  }
+  if ((error = read_elements(table, SERVICES, -1, false))) return error;
+  if ((error = read_elements(table, ICMP_ADDRESSES, -1, true))) return error;
+  return read_elements(table, REJECTED, -1, false);
 }
 
 static int write_once(struct table *table, int64_t now_ms, int64_t confirmed_ms) {

@@ -1,0 +1,18 @@
+// SPDX-License-Identifier: Apache-2.0
+/* Counts the open connections to Service addresses in the conntrack table of this node, for `kubectl metallb drain`. */
+#ifndef METALLB_CONNTRACK_H
+#define METALLB_CONNTRACK_H
+
+#include "list.h"
+#include "nftables.h"
+
+/*
+ * Returns whether the attributes of a ctnetlink message describe a TCP connection that can still carry data, and that
+ * kube-proxy on this node has translated from an address and port of `list`.
+ */
+bool conntrack_is_open(struct span attributes, const struct list *list);
+
+/* Adds the number of such connections in a family (NFPROTO_*) to `count`. Returns 0 or a number of errno(3). */
+int conntrack_count_open(uint8_t family, const struct list *list, uint32_t *count);
+
+#endif
