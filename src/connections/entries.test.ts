@@ -58,7 +58,10 @@ for (const [name, before, step, changes, all] of CASES) {
 
 test('Entries adds one entry for the ICMP errors of an address, whatever its number of ports', () => {
   const entries = new Entries()
-  entries.set('a', { finds: [80, 443].map((port) => ({ ip: ADDRESS, port, ask: [ip('10.0.0.2')] })), rejects: [ADDRESS] })
+  entries.set('a', {
+    finds: [80, 443].map((port) => ({ ip: ADDRESS, port, ask: [ip('10.0.0.2')] })),
+    rejects: [ADDRESS],
+  })
   assert.deepEqual(entries.takeChanges().filter(isIcmp).map(brief), ['put 0 2'])
   entries.set('a', REJECT)
   assert.deepEqual(entries.takeChanges().filter(isIcmp).map(brief), ['delete 0 0'])
@@ -88,7 +91,10 @@ test('a node of another family, or a fifth one, is a bug of the plan', () => {
 })
 
 test('a report is as drawn; a short one, or one of another version, is none', () => {
-  const bytes = Buffer.from(`0200000200000003${['4', '5', '6', '7', '800000009'].map((n) => n.padStart(16, '0')).join('')}`, 'hex')
+  const bytes = Buffer.from(
+    `0200000200000003${['4', '5', '6', '7', '800000009'].map((n) => n.padStart(16, '0')).join('')}`,
+    'hex',
+  )
   const counters = { found: 4, passed: 5, limited: 6, blocked: 7 }
   assert.deepEqual(decodeReport(bytes), { errno: 2, done: 3, counters, countsDone: 8, openConnections: 9 })
   assert.equal(decodeReport(bytes.fill(0xff, 44))?.openConnections, null)

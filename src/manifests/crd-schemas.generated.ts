@@ -696,6 +696,11 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
             }
            }
           },
+          "openConnections": {
+           "type": "integer",
+           "format": "int64",
+           "minimum": 0
+          },
           "result": {
            "type": "string",
            "enum": [

@@ -269,6 +269,8 @@ export type ConfigurationStateStatus = Readonly<{
     /** The network, such as 192.168.1.0/24. */
     prefix?: string
   }>[]
+  /** The number of open TCP connections to Service addresses that entered the cluster at this node, and break if it goes down. Set only while the node is drained and forwards connections, and updated every 5 seconds. */
+  openConnections?: number
   /** Valid, Invalid, or Unknown before the first look at the configuration. */
   result?: 'Valid' | 'Invalid' | 'Unknown'
   /** Free addresses of pools for which another machine answers. A Service gets them last. */

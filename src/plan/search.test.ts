@@ -21,7 +21,7 @@ type Sketch = Readonly<{
   routed?: true
 }>
 
-function askedBy({
+function planAt({
   me,
   nodes = 30,
   owners = [],
@@ -31,7 +31,7 @@ function askedBy({
   bare = [],
   elsewhere = [],
   routed,
-}: Sketch): number[] {
+}: Sketch): Readonly<{ hops: number[]; returnTo: number | undefined }> {
   const names = rankingOf({ candidates: Array.from({ length: nodes }, (_, at) => `n${at}`), ads: [], ip: '10.0.0.1' })
   const named = (numbers: readonly number[]) => numbers.map((at) => names[at] ?? '')
   const ads = routed ? { bgp: [bgpAd(names)], peers: [peer('tor', names)] } : { l2: [l2Ad(names)] }
@@ -56,7 +56,8 @@ function askedBy({
     ...(terminating.includes(at) && { isTerminating: true as const }),
   }))
   const [search] = planSearch(asked, endpoints, site).searches
-  return search?.ask.map(({ name }) => names.indexOf(name)) ?? []
+  const hops = search?.ask.map(({ name }) => names.indexOf(name)) ?? []
+  return { hops, returnTo: search?.returnTo && names.indexOf(search.returnTo.name) }
 }
 
 const CASES: readonly (readonly [string, Sketch, readonly number[]])[] = [
@@ -67,7 +68,9 @@ const CASES: readonly (readonly [string, Sketch, readonly number[]])[] = [
   ['any other node is ready to ask the one that answers', { me: 25 }, [0, 0, 0]],
   ['among a thousand nodes, only the first ones are', { me: 7, nodes: 1000 }, [0, 0, 0]],
   ['and the others ask nobody', { me: 8, nodes: 1000 }, []],
-  ['Local: only nodes with Pods are asked', { me: 3, pods: [3, 11, 17], owners: [5] }, [11, 11, 17]],
+  ['Local: only nodes with Pods are guessed', { me: 3, pods: [3, 11, 17] }, [11, 11, 17]],
+  ['Local: a former owner without endpoints comes first', { me: 3, pods: [3, 11, 17], owners: [5] }, [5, 5, 11]],
+  ['Local: unless it lacks the rules', { me: 3, pods: [3, 11, 17], owners: [5], bare: [5] }, [11, 11, 17]],
   ['Local: a single Pod leaves nobody to ask', { me: 3, pods: [3] }, []],
   [
     'Local: the node of a terminating Pod stays a target',
@@ -89,5 +92,30 @@ const CASES: readonly (readonly [string, Sketch, readonly number[]])[] = [
   ['BGP: and last a drained one', { me: 10, routed: true, drained: [9] }, [8, 12, 9]],
 ]
 for (const [name, sketch, expected] of CASES) {
-  test(`whom to ask: ${name}`, () => assert.deepEqual(askedBy(sketch), expected))
+  test(`whom to ask: ${name}`, () => assert.deepEqual(planAt(sketch).hops, expected))
+}
+
+/** Follows a packet that no node claims, and returns the node whose kube-proxy gets it. */
+function findLastNode(sketch: Sketch): number {
+  let me = sketch.me
+  for (let hop = 0; hop < 4; hop++) {
+    const { hops, returnTo } = planAt({ ...sketch, me })
+    const next = hops.length === 0 ? undefined : (hops[hop] ?? returnTo)
+    if (next === undefined) break
+    me = next
+  }
+  return me
+}
+
+for (const nodes of [1, 2, 3, 4, 5, 6, 30]) {
+  test(`planSearch returns an unclaimed packet to the node at which it arrived, among ${nodes} nodes`, () => {
+    const all = Array.from({ length: nodes }, (_, at) => at)
+    assert.equal(findLastNode({ me: 0, nodes }), 0)
+    assert.equal(findLastNode({ me: 0, nodes, pods: all, owners: all.toReversed() }), 0)
+    assert.equal(findLastNode({ me: 0, nodes, pods: [0], owners: all.toReversed() }), 0)
+    assert.deepEqual(
+      all.map((me) => findLastNode({ me, nodes, routed: true })),
+      all,
+    )
+  })
 }

@@ -2,6 +2,8 @@
 /**
  * Whom a node asks for a connection that it does not know (docs/guides/connections.md). Only the node at which a connection
  * began knows it. A packet is passed on three times at most, and each node chooses the next one by its own view.
+ * If none of them has the connection, a fourth hop returns the packet to the node at which it arrived: that node may only have
+ * lost its conntrack entry, and its Pod can then resume the connection.
  *
  * Layer 2: the nodes that answered before, the latest first. A restarted speaker does not know them, and asks the nodes
  * that would answer after it. These have a memory of their own, and go on with it.
@@ -13,6 +15,7 @@ import type { Family, Ip } from '../lib/ip.ts'
 import type { Endpoint } from '../model/endpoint.ts'
 import { matchesAny, type Selector } from '../model/selector.ts'
 import type { AnnouncedService } from '../model/service.ts'
+import { type AnnouncerHistory, updateAnnouncerHistory } from './announcer-history.ts'
 import { type Ballot, comesBefore, rankingOf } from './election.ts'
 import { holdingOf } from './eligibility.ts'
 import { ALL_NODES, findAround } from './grounds.ts'
@@ -29,25 +32,37 @@ const FEW = 64
 /** Among more nodes, only the first ones in the order of the address do. The others are never asked, and do not ask. */
 const NEAR = 8
 
-/** `owners`: as the last plan of the Service left them. `answers`: this node answers for the Service on Layer 2. */
+/** What a plan remembers for the next plan of the same address, also if that is for another Service. */
+export type ForwardingHistory = Readonly<{
+  /** The nodes that have answered for the address on Layer 2, the latest first. */
+  owners: readonly string[]
+  /** Unset if the address was never announced by BGP. */
+  announcers?: AnnouncerHistory | undefined
+}>
+
+/** `answers`: this node answers for the Service on Layer 2. */
 export type SearchSite = Site &
-  Readonly<{ segments: Readonly<Record<Family, NodeSegment>>; owners: readonly string[]; answers: boolean }>
+  ForwardingHistory &
+  Readonly<{ segments: Readonly<Record<Family, NodeSegment>>; answers: boolean }>
 
 /** `ask[n]` gets a packet that was passed on n times before. It has three nodes or none, and never this node. */
-export type Search = Readonly<{ ip: Ip; ask: readonly SegmentNode[] }>
+export type Search = Readonly<{
+  ip: Ip
+  ask: readonly SegmentNode[]
+  /** Gets a packet that is still unclaimed after three hops. Unset: kube-proxy on this node gets it. */
+  returnTo?: SegmentNode | undefined
+}>
 
-/** `owners`: the nodes that have answered for the Service on Layer 2, the latest first. Keep them for the next plan. */
-export type SearchPlan = Readonly<{ searches: readonly Search[]; owners: readonly string[] }>
-
-const NO_SEARCH: SearchPlan = { searches: [], owners: [] }
+export type SearchPlan = ForwardingHistory & Readonly<{ searches: readonly Search[] }>
 
 /** For each address of the Service, the nodes that `node` asks. An address is left out if `node` has no segment of its family. */
 export function planSearch(service: AnnouncedService, endpoints: readonly Endpoint[], site: SearchSite): SearchPlan {
   const { world, node, restsOn } = site
   const holding = holdingOf(service, world.model)
-  if (!holding.ok) return NO_SEARCH
+  const unchanged = { searches: [], owners: site.owners, announcers: site.announcers }
+  if (!holding.ok) return unchanged
   const { l2, bgp } = advertisementsOf(service, holding.pool.name, world)
-  if (l2.length + bgp.length === 0) return NO_SEARCH
+  if (l2.length + bgp.length === 0) return unchanged
   const pods = service.externalTrafficPolicy === 'Local' ? nodesOf(endpoints) : null
   const ballot = { ads: l2, ip: holding.ip }
   // The even spread may choose any node, and has each of them hold the whole election anyway.
@@ -60,9 +75,15 @@ export function planSearch(service: AnnouncedService, endpoints: readonly Endpoi
     return announcer?.node
   }
   if (bgp.length > 0) restsOn?.(ALL_NODES) // any node that leaves may be asked
-  const owners = follows ? ownersAfter(site.owners, elect()).filter((name) => pods?.has(name) !== false) : []
+  const owners = follows ? ownersAfter(site.owners, elect()) : []
+  const hasPods = ({ name }: SegmentNode) => pods?.has(name) !== false
   const isBarred = (name: string) => !world.ignoreExcludeLabel && world.model.nodes.get(name)?.excluded === true
   const isSelected = (name: string) => [...l2, ...bgp].some(({ nodes }) => nodes.has(name)) && !isBarred(name)
+  // With policy Cluster every node may announce, and a few of them stand for all.
+  const listAnnouncers = () =>
+    pods ? [...pods].filter(isSelected) : bgp.flatMap(({ nodes }) => [...nodes.values().take(MOST_TRIES)])
+  const announcers =
+    bgp.length > 0 ? updateAnnouncerHistory(site.announcers, service, listAnnouncers()) : site.announcers
   const searches = [...holding.ips.values()].flatMap((ip) => {
     const segment = site.segments[ip.family]
     const me = segment.get(node)
@@ -70,12 +91,39 @@ export function planSearch(service: AnnouncedService, endpoints: readonly Endpoi
     if (!follows && bgp.length === 0) return { ip, ask: [] }
     const able = pods ? segment.among(pods.values().filter(isSelected)) : segment.selectedBy(l2, bgp, isBarred)
     const inSegment = (names: readonly string[]) => names.flatMap((name) => segment.get(name) ?? [])
+    // A node without endpoints may still hold the connections of Pods that the address led to before. It needs the rules,
+    // because its kube-proxy would drop the packets of all other connections.
+    const listTargets = (names: readonly string[]) => inSegment(names).filter((one) => one.asksOn || hasPods(one))
     const ranked = () => inSegment(rankingOf({ ...ballot, candidates: able.map(({ name }) => name) }))
     const terminating = inSegment([...findTerminatingNodes(service, endpoints, world)].filter(isSelected))
-    const scene = { me, segment, able, terminating, owners: inSegment(owners), ranked }
-    return { ip, ask: bgp.length > 0 ? askByBgp(scene) : askOnLayer2(scene) }
+    const scene = { me, segment, able, terminating, owners: listTargets(owners), ranked }
+    if (bgp.length === 0) return { ip, ask: askOnLayer2(scene), returnTo: findLayer2ReturnNode(scene, hasPods) }
+    const routed = { ...scene, able: addFormerAnnouncers(scene, listTargets(announcers?.former ?? [])) }
+    return { ip, ask: askByBgp(routed), returnTo: findBgpReturnNode(routed, hasPods) }
   })
-  return { searches, owners }
+  return { searches, owners, announcers }
+}
+
+/** Adds former announcers to the nodes that may announce, as long as a packet can still visit all of them. */
+function addFormerAnnouncers({ able, segment }: Scene, former: Nodes): Nodes {
+  if (former.length === 0 || able.length >= MOST_TRIES) return able
+  return segment.among([...new Set([...able, ...former])].slice(0, MOST_TRIES).map(({ name }) => name))
+}
+
+/** On Layer 2, a packet arrives at the node that answers. */
+function findLayer2ReturnNode({ me, able, owners }: Scene, hasPods: (node: SegmentNode) => boolean) {
+  const first = owners.find(hasPods) ?? able[0]
+  return first === me ? undefined : first
+}
+
+/** Completes the circle that `askByBgp` begins. If that went by way of a node that leaves, the first node is not known. */
+function findBgpReturnNode({ me, segment, able }: Scene, hasPods: (node: SegmentNode) => boolean) {
+  const row = able.length <= MOST_TRIES ? able : segment.staying(able)
+  const place = placeIn(row, me, segment)
+  if (row !== able) return [row[(place + 2) % row.length]].find((node) => node !== me)
+  const others = [...row.slice(place), ...row.slice(0, place)].filter((node) => node !== me && node.asksOn)
+  // Among three nodes, the third hop has already returned the packet.
+  return others.length === 2 && hasPods(me) ? undefined : others.find(hasPods)
 }
 
 /** Whether `node` may answer soon. Among many nodes, a few hashes mostly say no. */

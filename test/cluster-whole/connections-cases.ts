@@ -89,6 +89,14 @@ test('with connection forwarding, rolling updates refuse and break no connection
   await assertRollingUpdates(t, scene, { updates: 2, keepsConnections: true })
 })
 
+test('drain reports the connections that still pass through the node, and waits for them', async () => {
+  await scene.order({ type: 'hold', ips: scene.ips.routed, each: 50 })
+  await pluginSays(/still pass through node-1, .*: [1-9]\d*$/m, 'drain', 'node-1')
+  await scene.order({ type: 'hold', ips: [], each: 0 })
+  await pluginSays(/^no open connection passes through node-1$/m, 'drain', 'node-1', '--wait-for-connections', '20')
+  await pluginSays(/announces again/, 'undrain', 'node-1')
+})
+
 test('an upgrade replaces all speakers', async (t) => {
   assertNone(await brokenBy(t, () => rollOut(scene, 'speaker.logLevel=warn')))
 })

@@ -18,7 +18,10 @@ fuzzParser(
     ['nested attributes', '0c000180 08000100 c0000201'],
   ],
   {
-    sources: ['-DMOST_ENTRIES=3', ...['conntrack', 'list', 'nftables'].map((name) => `src/connections/native/${name}.c`)],
+    sources: [
+      '-DMOST_ENTRIES=3',
+      ...['conntrack', 'list', 'nftables'].map((name) => `src/connections/native/${name}.c`),
+    ],
     mostBytes: 1024,
     seconds: 5,
   },

@@ -177,7 +177,9 @@ async function elements(): Promise<string[]> {
   const found = []
   for (const family of await first.tables()) {
     const table = await listed('node-1', 'table', family, 'metallb')
-    for (const [, set, list = ''] of table.matchAll(/ (services|ask\d|rejected|icmp_addresses|icmp\d) \{[^{}]*elements = \{([^}]*)/g)) {
+    for (const [, set, list = ''] of table.matchAll(
+      / (services|ask\d|rejected|icmp_addresses|icmp\d) \{[^{}]*elements = \{([^}]*)/g,
+    )) {
       found.push(...list.split(',').map((element) => `${set} ${element.trim().replaceAll(/ [.:] /g, ' ')}`))
     }
   }

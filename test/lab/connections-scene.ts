@@ -36,8 +36,9 @@ export const listed = (host: string, ...what: readonly string[]) => run(inside(h
 
 const endings: (() => void)[] = []
 
-function start(host: string, command: readonly string[]): Program {
-  const program = new Program({ name: host, command: inside(host, ...command) }, DIRECTORY)
+/** Starts a program on a host, and ends it in `leave`. */
+export function start(host: string, command: readonly string[], name = host): Program {
+  const program = new Program({ name, command: inside(host, ...command) }, DIRECTORY)
   endings.push(() => program.signal('SIGKILL'))
   return program
 }
@@ -154,10 +155,11 @@ export async function buildScene(uplinks: readonly string[] = ['cable']): Promis
   return [new Writer(1), new Writer(2), new Writer(3), new Writer(4)]
 }
 
-const configure = (host: string, lines: readonly string[]) => run(['ip', '-n', host, '-batch', '-'], lines.join('\n'))
+export const configure = (host: string, lines: readonly string[]) =>
+  run(['ip', '-n', host, '-batch', '-'], lines.join('\n'))
 const routed = (ipv4: string, ipv6: string) => [`route add default via ${ipv4}`, `route add ::/0 via ${ipv6}`]
 
-function addressed(link: string, ipv4: string, ipv6: string): string[] {
+export function addressed(link: string, ipv4: string, ipv6: string): string[] {
   return [`address add ${ipv4} dev ${link}`, `address add ${ipv6}/64 dev ${link} nodad`, `link set ${link} up`]
 }
 

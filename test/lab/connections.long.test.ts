@@ -6,3 +6,7 @@ import { runScript } from './failover-sandbox.ts'
 test('the program connections, beside firewalls, floods and liars (connections-hard-cases.ts, in a sandbox)', async () => {
   await runScript([join(import.meta.dirname, 'connections-hard-cases.ts')])
 })
+
+test('connection forwarding with real speakers on two networks (connections-speaker-cases.ts, in a sandbox)', async () => {
+  await runScript([join(import.meta.dirname, 'connections-speaker-cases.ts')])
+})

@@ -14,6 +14,7 @@ const KUBECTL = `#!/bin/sh
 cd "$(dirname "$0")"
 case "$*" in
   annotate*) echo "$*" | sed 's/.*drain=//' >value; echo 1 >turn ;;
+  *openConnections*) head -n 1 counts; [ "$(wc -l <counts)" -le 1 ] || sed -i 1d counts ;;
   *configurationstates*) [ ! -e value ] || echo "node n1 is drained ($(cat value))$(cat says)" ;;
   *servicel2statuses*) cat "turn-$(cat turn)" ;;
 esac
@@ -26,17 +27,32 @@ next=$(($(cat turn) + 1))
 
 type Turn = readonly string[]
 
-function drain(says: string, ...turns: readonly Turn[]) {
+/** `counts`: the successive answers about open connections, each as the status of the condition and the number. */
+type DrainSetup = Readonly<{
+  says: string
+  turns: readonly Turn[]
+  counts?: readonly string[]
+  flags?: readonly string[]
+}>
+
+function drain({ says, turns, counts = ['/'], flags = [] }: DrainSetup) {
   const directory = scratchDirectory('kubectl-drain')
   for (const [name, script] of Object.entries({ kubectl: KUBECTL, sleep: SLEEP }))
     writeFileSync(join(directory, name), script, { mode: 0o755 })
   const lines = (turn: Turn) => turn.map((each) => `layer2 ${each}\n`).join('')
-  const files = { turn: '0', says, ...Object.fromEntries(turns.map((turn, at) => [`turn-${at}`, lines(turn)])) }
+  const files = {
+    turn: '0',
+    says,
+    counts: `${counts.join('\n')}\n`,
+    ...Object.fromEntries(turns.map((turn, at) => [`turn-${at}`, lines(turn)])),
+  }
   for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, name), text)
   const env = { ...process.env, PATH: `${directory}:${process.env['PATH']}` }
-  const { status, stdout, stderr } = spawnSync(SCRIPT, ['drain', 'n1', '--reason', 'a/b'], { env, encoding: 'utf8' })
-  assert.equal(stderr, '')
-  return { status, said: stdout.split('\n').slice(2, -1) }
+  const { status, stdout, stderr } = spawnSync(SCRIPT, ['drain', 'n1', '--reason', 'a/b', ...flags], {
+    env,
+    encoding: 'utf8',
+  })
+  return { status, said: `${stdout}${stderr}`.split('\n').slice(2, -1) }
 }
 
 const NOTHING = ' and announces nothing'
@@ -87,7 +103,43 @@ const CASES: [string, string, readonly Turn[], number, readonly string[]][] = [
 ]
 for (const [name, says, turns, status, said] of CASES) {
   test(`drain: ${name}`, () => {
-    assert.deepEqual(drain(says, ...turns), { status, said })
+    assert.deepEqual(drain({ says, turns }), { status, said })
+  })
+}
+
+const WAIT = ['--wait-for-connections', '3']
+const CONNECTION_CASES = [
+  { name: 'prints nothing without forwarding', counts: ['/'], status: 0, output: /^$/ },
+  { name: 'waits for the first count', counts: ['True/', 'True/0'], status: 0, output: /^no open connection passes/ },
+  { name: 'reports them', counts: ['True/7'], status: 0, output: /^open connections .* n1, .*: 7\nTo wait for them/ },
+  { name: 'does not take a missing count for 0', counts: ['True/'], status: 0, output: /^the number .* is unknown/ },
+  {
+    name: 'waits until they end',
+    counts: ['True/7', 'True/7', 'True/2', 'True/0'],
+    flags: WAIT,
+    status: 0,
+    output: /^open .*: 7\nopen .*: 2\nno open connection passes through n1$/,
+  },
+  {
+    name: 'fails if they remain',
+    counts: ['True/7'],
+    flags: WAIT,
+    status: 1,
+    output: /: 7\nthey have not ended within 3 s$/,
+  },
+  {
+    name: 'cannot wait without forwarding',
+    counts: ['/'],
+    flags: WAIT,
+    status: 2,
+    output: /needs speaker.connections=find/,
+  },
+]
+for (const { name, status, output, ...setup } of CONNECTION_CASES) {
+  test(`drain and open connections: ${name}`, () => {
+    const result = drain({ says: NOTHING, turns: [[], []], ...setup })
+    assert.match(result.said.join('\n'), output)
+    assert.equal(result.status, status)
   })
 }
 

@@ -51,7 +51,18 @@ export function finderScene(nodes: number, rules: FinderOptions['rules'], clock:
   }
   const [links, log] = [new SimLinks([UPLINK]), createLog('error', () => {})]
   const responder = new Responder({ reflex: new SimReflex(), links, clock, log, excludeInterfaces: [] })
-  const finder = new Finder({ node: 'node-1', finds: true, rules, links, presence: null, clock })
+  const strictLinks = new Set<string>()
+  const kernel = { isStrict: (link: string) => strictLinks.has(link), defaultLink: () => UPLINK.name }
+  const finder = new Finder({
+    node: 'node-1',
+    finds: true,
+    rules,
+    links,
+    excludeInterfaces: [],
+    kernel,
+    presence: null,
+    clock,
+  })
   const settings = {
     namespace: NAMESPACE,
     node: 'node-1',
@@ -60,5 +71,5 @@ export function finderScene(nodes: number, rules: FinderOptions['rules'], clock:
     drainOnCordon: false,
   }
   const speaker = new Speaker({ ...settings, source: objects.open(), responder, log, finder })
-  return { objects, links, finder, speaker }
+  return { objects, links, strictLinks, finder, speaker }
 }

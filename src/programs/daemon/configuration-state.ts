@@ -14,6 +14,8 @@ type Saying = Readonly<{
   findings?: readonly Finding[]
   /** Further fields of the status. An empty list is left out. */
   lists?: Readonly<Record<string, readonly unknown[]>>
+  /** The field of that name; null leaves it out. */
+  openConnections?: number | null
   said: Fields | null
   wallMs: number
 }>
@@ -27,6 +29,7 @@ export function nextConfigurationState({
   summary,
   findings = [],
   lists = {},
+  openConnections = null,
   said,
   wallMs,
 }: Saying): Fields | null {
@@ -45,7 +48,8 @@ export function nextConfigurationState({
     return { ...condition, lastTransitionTime }
   })
   const filled = Object.fromEntries(Object.entries(lists).filter(([, items]) => items.length > 0))
-  const next = { result: isValid ? 'Valid' : 'Invalid', errorSummary: summary, conditions, ...filled }
+  const counted = openConnections === null ? {} : { openConnections }
+  const next = { result: isValid ? 'Valid' : 'Invalid', errorSummary: summary, conditions, ...filled, ...counted }
   return isDeepStrictEqual(next, { errorSummary: '', ...said }) ? null : next
 }
 

@@ -28,6 +28,7 @@ import { configurationIn, type OpenApi, openApi } from '../daemon/open-api.ts'
 import { findOwnPod } from '../daemon/own-pod.ts'
 import type { SpeakerFlags } from '../flags/daemon-flags.ts'
 import { serviceCanWait, sliceCanWait } from './can-wait.ts'
+import { DrainCounter } from './connections/drain-counter.ts'
 import type { OpenConnections } from './connections/open-connections.ts'
 import { reportSearch } from './connections/report.ts'
 import type { Conflicts } from './layer2/conflicts.ts'
@@ -113,6 +114,7 @@ export async function openCluster(flags: SpeakerFlags, daemon: DaemonBase): Prom
     const reports = openReports(parts, { ...place, kube, flags })
     const check = checkNode(parts, reports)
     const advance = openAdvance(parts, (surrounding) => reports.surrounded(surrounding))
+    const drainCounter = connections && countWhileDrained(speaker, connections, reports)
     const start = async () => {
       await fresh
       await speaker.recall() // it may have started without the API server
@@ -128,6 +130,7 @@ export async function openCluster(flags: SpeakerFlags, daemon: DaemonBase): Prom
       stopping.abort()
       check.close()
       counting?.cancel()
+      drainCounter?.close()
       advance.close()
       await reports.stop()
     }
@@ -182,6 +185,16 @@ function openReports(parts: Reported, { kube, flags, ...place }: Told): Reports 
   parts.membership?.failback?.onFindings((findings) => reports.found(findings, 'failback'))
   routing.onReadings(() => reports.sessionsChanged())
   return reports
+}
+
+function countWhileDrained(speaker: Speaker, connections: OpenConnections, reports: Reports): DrainCounter {
+  const counter = new DrainCounter({
+    clock,
+    count: () => connections.countOpenConnections(),
+    onCount: (count) => reports.setOpenConnections(count),
+  })
+  speaker.observe({ drained: (message) => counter.setDrained(message !== '') })
+  return counter
 }
 
 /** Looks for what is wrong with this node after each change of its links, the ring, the sessions or the configuration. */

@@ -183,7 +183,9 @@ test('connections: those that were found, the packets by result, and whether the
   const metrics = new Metrics()
   const counters = { found: 12, passed: 90, limited: 5, blocked: 1 }
   let fault: string | null = null
-  registerConnectionMetrics(metrics, { read: () => ({ finds: true, obstacle: null, fault, counters }) })
+  registerConnectionMetrics(metrics, {
+    read: () => ({ finds: true, obstacle: null, limitation: null, fault, counters }),
+  })
   assert.deepEqual(
     metrics
       .render()

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
-import { node } from '../../../../test/model/objects.ts'
+import { bgp, l2, node, peer } from '../../../../test/model/objects.ts'
 import { SimClock } from '../../../../test/sim/clock.ts'
 import { finderScene, served, UPLINK } from '../../../../test/speaker/finder-scene.ts'
 import type { ConnectionList } from '../../../connections/codec.ts'
-import { formatIp } from '../../../lib/ip.ts'
+import { formatIp, parseIp } from '../../../lib/ip.ts'
 import type { Link } from '../../../lib/net.ts'
 import { fieldsOf } from '../../../lib/unchecked.ts'
 
@@ -16,6 +16,7 @@ async function starting(t: TestContext, pods: readonly number[]) {
   const clock = new SimClock()
   const rules = {
     set: (key: string, list: ConnectionList) => void lists.set(key, list),
+    retain: (key: string, copy: string) => void lists.set(copy, lists.get(key) ?? assert.fail(key)),
     begin: begun.resolve,
     written: () => written.promise,
   }
@@ -31,7 +32,7 @@ async function starting(t: TestContext, pods: readonly number[]) {
       ?.finds.map(({ ip, port, ask }) => `${formatIp(ip)}:${port} ${formatIp(ask[0] ?? ip)}`)
   }
   const answers = () => [...scene.speaker.view.decisions('layer2')].some(([, { ips }]) => ips.length > 0)
-  return { ...scene, clock, started, write: written.resolve, asked, answers }
+  return { ...scene, lists, clock, started, write: written.resolve, asked, answers }
 }
 
 test('a speaker that starts announces only when its rules are written', async (t) => {
@@ -80,6 +81,69 @@ test('without a member list, a node that Kubernetes has lost is not asked', asyn
   objects.apply(node('node-2', {}, { addresses, conditions: [{ type: 'Ready', status: 'Unknown' }] }))
   await new Promise(setImmediate)
   assert.deepEqual(await asked(), ['10.0.0.1:80 10.0.0.1'])
+})
+
+type Running = Awaited<ReturnType<typeof starting>>
+
+/** Starts the speaker, and returns a function that lists the targets of a Service for each hop. */
+async function finishStart({ write, started, speaker, lists }: Running) {
+  write()
+  await started
+  return async (service = 'default/web-1') => {
+    await new Promise(setImmediate)
+    await speaker.settled()
+    return lists.get(service)?.finds[0]?.ask.map(formatIp)
+  }
+}
+
+for (const protocol of ['Layer 2', 'BGP']) {
+  test(`Finder forwards to the former node after an address has moved to another Service, with ${protocol}`, async (t) => {
+    const running = await starting(t, [2])
+    const { objects, lists, clock } = running
+    const listTargets = await finishStart(running)
+    if (protocol === 'BGP') {
+      objects.delete('L2Advertisement', 'metallb-system', 'a')
+      objects.apply(bgp('a'), peer('router', { peerAddress: '192.168.1.254' }))
+    }
+    await listTargets()
+    const [old] = served(1, [2])
+    objects.apply({ ...old, status: {} })
+    await listTargets()
+    const countEntries = () => lists.values().reduce((sum, { finds }) => sum + finds.length, 0)
+    assert.equal(countEntries(), 1, 'the rules stay while no Service has the address')
+    const [next, slice] = served(2, [1])
+    objects.apply({ ...next, status: old.status }, slice)
+    assert.equal((await listTargets('default/web-2'))?.[0], '192.168.1.2')
+    await clock.advance(60_000)
+    running.finder.changed()
+    assert.deepEqual([(await listTargets('default/web-2'))?.[0], countEntries()], ['192.168.1.2', 1])
+  })
+}
+
+test('Finder forwards in the advertised network, and leaves out a node that would filter the packets', async (t) => {
+  const running = await starting(t, [1, 2])
+  const { objects, links, strictLinks, finder } = running
+  const listTargets = await finishStart(running)
+  const outside: Link = { ...UPLINK, index: 3, name: 'ext0', addresses: [{ address: '172.16.0.1', prefixBits: 24 }] }
+  links.replace([UPLINK, outside])
+  objects.apply(l2('a', { interfaces: ['ext0'] }))
+  assert.deepEqual([(await listTargets())?.[0], finder.limitation], ['192.168.1.2', null])
+  strictLinks.add('eth0')
+  finder.refresh()
+  assert.deepEqual(await listTargets(), [])
+  assert.match(
+    finder.limitation ?? '',
+    /^connections to 10.0.0.1 are not forwarded to node-2 and node-3: they arrive on ext0/,
+  )
+  const addresses = [parseIp('172.16.0.2') ?? assert.fail()]
+  finder.topology.updateOthers([
+    { name: 'node-2', forwarding: { addresses, isStrict: true } },
+    { name: 'node-3', forwarding: { addresses: [], isStrict: true } },
+  ])
+  assert.deepEqual([(await listTargets())?.[0], finder.limitation], ['172.16.0.2', null])
+  finder.topology.updateOthers([])
+  finder.changed()
+  assert.equal((await listTargets())?.[0], '172.16.0.2', 'the address stays known while the speaker is away')
 })
 
 const named = (name: string): Link => ({ ...UPLINK, index: 3, name, addresses: [] })

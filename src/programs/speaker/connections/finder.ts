@@ -3,25 +3,33 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { ConnectionRules } from '../../../connections/client.ts'
 import type { ConnectionList } from '../../../connections/codec.ts'
+import type { NamePattern } from '../../../l2/scan.ts'
 import { type Clock, within } from '../../../lib/clock.ts'
 import { type Family, parseIp } from '../../../lib/ip.ts'
-import type { Link, Links } from '../../../lib/net.ts'
+import { type Link, type Links, networksOf } from '../../../lib/net.ts'
 import type { Model } from '../../../model/model.ts'
-import { keptPorts } from '../../../model/service.ts'
-import { planSearch } from '../../../plan/search.ts'
+import { type AnnouncedService, keptPorts } from '../../../model/service.ts'
+import { holdingOf } from '../../../plan/eligibility.ts'
+import { advertisementsOf, planSearch } from '../../../plan/search.ts'
 import { NodeSegment } from '../../../plan/segment.ts'
 import type { Site, World } from '../../../plan/world.ts'
 import type { Known } from '../catalog.ts'
 import type { Plans } from '../planner.ts'
+import { AddressHistory } from './address-history.ts'
+import { chooseTargets, explainFiltered, type ForwardingTargets } from './forwarding-targets.ts'
+import { findIngressLinks } from './ingress-links.ts'
 import type { Presence } from './presence.ts'
-import { type SearchSurroundings, surroundingsOf } from './surroundings.ts'
+import { listForwardingLinks, type SearchSurroundings, surroundingsOf } from './surroundings.ts'
+import { TopologyTracker, type TopologyTrackerOptions } from './topology-tracker.ts'
 
 export type FinderOptions = Readonly<{
   node: string
   /** False: only the rule that rejects is written. */
   finds: boolean
-  rules: Pick<ConnectionRules, 'set' | 'begin' | 'written'>
+  rules: Pick<ConnectionRules, 'set' | 'retain' | 'begin' | 'written'>
   links: Pick<Links, 'list' | 'onChange'>
+  excludeInterfaces: readonly NamePattern[]
+  kernel: TopologyTrackerOptions['kernel']
   /** Null: there is no member list. Then each Node counts as having the rules, until Kubernetes has lost the Node. */
   presence: Pick<Presence, 'asksOn'> | null
   /** Whether the memberlist's link is down or has just returned. Unset: never. */
@@ -32,21 +40,33 @@ export type FinderOptions = Readonly<{
 /** A node without its rules would reset the connections that come with an address, so it waits for them. Not longer than this. */
 const FIRST_RULES_MS = 2000
 const NOTHING: ConnectionList = { finds: [], rejects: [] }
+const NO_SEGMENT = new NodeSegment([], () => false)
 
 export class Finder {
+  readonly topology: TopologyTracker
   /** After the first `settled`, it resolves when the rules are written, or the time for that is over. */
   written: Promise<void> = Promise.resolve()
   readonly #options: FinderOptions
   readonly #listeners: (() => void)[] = []
   readonly #watchers: (() => void)[] = []
-  /** By Service, the nodes that have answered for it. */
-  readonly #owners = new Map<string, readonly string[]>()
+  readonly #history: AddressHistory
+  /** By Service, why some nodes are left out as forwarding targets. Most Services have no entry. */
+  readonly #filtered = new Map<string, string>()
+  /** By IP family and ingress interfaces. */
+  readonly #targets = new Map<string, ForwardingTargets>()
+  #forwardingLinks: readonly Link[] = []
   #phase: 'planning' | 'writing' | 'ready' = 'planning'
   #around: Readonly<{ nodes: Model['nodes']; links: readonly Link[]; found: SearchSurroundings }> | null = null
-  #segments: Readonly<{ world: World; found: Record<Family, NodeSegment> }> | null = null
+  #segments: Readonly<{ world: World; found: Map<ForwardingTargets, NodeSegment> }> | null = null
 
   constructor(options: FinderOptions) {
     this.#options = options
+    this.#history = new AddressHistory(options.rules, options.clock)
+    const onChange = () => {
+      this.#targets.clear()
+      this.changed()
+    }
+    this.topology = new TopologyTracker({ ...options, onChange })
     options.links.onChange(() => this.#linksChanged())
   }
 
@@ -81,20 +101,34 @@ export class Finder {
     return this.#around?.found.obstacle ?? null
   }
 
+  /** Why the connections of some Service are not forwarded to some nodes; null if all are. */
+  get limitation(): string | null {
+    return this.#filtered.values().next().value ?? null
+  }
+
+  /** Reads the settings of the kernel again, whose changes cause no event. */
+  refresh(): void {
+    if (this.#around) this.topology.updateOwn(this.#around.nodes, this.#forwardingLinks)
+  }
+
+  /** Cancels all timers. */
+  close(): void {
+    this.#history.close()
+  }
+
   /** Takes the plans of a Service. */
   planned({ service, endpoints }: Known, { l2, bgp }: Plans, { world, restsOn }: Omit<Site, 'node'>): void {
     const { node, finds, rules } = this.#options
     const rejects = bgp?.announce ? service.ingress.flatMap(({ ip }) => parseIp(ip) ?? []) : []
     const ports = finds ? keptPorts(service.ports) : []
+    this.#history.assign(service.key, ports.length === 0 ? [] : service.ingress.map(({ ip }) => ip))
+    this.#filtered.delete(service.key)
     if (ports.length === 0) return rules.set(service.key, { finds: [], rejects })
-    const site = { world, node, restsOn, segments: this.#segmentsIn(world), answers: l2.announce }
-    const { searches, owners } = planSearch(service, endpoints, {
-      ...site,
-      owners: this.#owners.get(service.key) ?? [],
-    })
-    this.#owners.set(service.key, owners)
-    const all = searches.flatMap(({ ip, ask: nodes }) => {
-      const ask = nodes.map(({ address }) => address)
+    const site = { world, node, restsOn, segments: this.#chooseSegments(service, world), answers: l2.announce }
+    const { searches, ...history } = planSearch(service, endpoints, { ...site, ...this.#history.get(service.key) })
+    this.#history.set(service.key, history)
+    const all = searches.flatMap(({ ip, ask: nodes, returnTo }) => {
+      const ask = (returnTo && nodes.length > 0 ? [...nodes, returnTo] : nodes).map(({ address }) => address)
       return ports.map(({ port }) => ({ ip, port, ask }))
     })
     rules.set(service.key, { finds: all, rejects })
@@ -102,7 +136,8 @@ export class Finder {
 
   /** The Service `namespace/name` is gone. */
   forget(key: string): void {
-    this.#owners.delete(key)
+    this.#history.assign(key, [])
+    this.#filtered.delete(key)
     this.#options.rules.set(key, NOTHING)
   }
 
@@ -125,7 +160,12 @@ export class Finder {
   /** Each Pod that comes or goes changes the links, and nearly never what they say. */
   #linksChanged(): void {
     const before = this.#around
-    if (before && !isDeepStrictEqual(before.found, this.#surroundingsOf(before.nodes))) this.changed()
+    if (!before) return
+    const listNetworks = () =>
+      this.#forwardingLinks.flatMap((link) => networksOf([link]).map((one) => [link.name, one]))
+    const networks = listNetworks()
+    const found = this.#surroundingsOf(before.nodes)
+    if (!isDeepStrictEqual([before.found, networks], [found, listNetworks()])) this.changed()
   }
 
   #surroundingsOf(nodes: Model['nodes']): SearchSurroundings {
@@ -133,27 +173,63 @@ export class Finder {
     const links = this.#around && this.#options.isLinkDown?.() ? this.#around.links : this.#options.links.list()
     if (this.#around?.nodes !== nodes || this.#around.links !== links) {
       this.#around = { nodes, links, found: surroundingsOf(this.#options.node, nodes, links) }
+      this.#forwardingLinks = listForwardingLinks(links)
+      this.#targets.clear()
+      this.#segments = null
+      this.refresh()
       for (const watcher of this.#watchers) watcher()
     }
     return this.#around.found
   }
 
-  #segmentsIn(world: World): Record<Family, NodeSegment> {
-    if (this.#segments?.world === world) return this.#segments.found
+  /** For each address of the Service, the nodes that this one reaches in the network in which its packets arrive. */
+  #chooseSegments(service: AnnouncedService, world: World): Record<Family, NodeSegment> {
+    const { node } = this.#options
+    const segments = { ipv4: NO_SEGMENT, ipv6: NO_SEGMENT }
+    const around = this.#surroundingsOf(world.model.nodes)
+    const held = holdingOf(service, world.model)
+    if (!held.ok) return segments
+    const { l2, bgp } = advertisementsOf(service, held.pool.name, world)
+    const links = this.#forwardingLinks
+    const { published, defaultLink } = this.topology
+    for (const [text, ip] of held.ips) {
+      const ingress = findIngressLinks(ip, { node, l2, bgp, peers: world.model.peers, links })
+      const key = `${ip.family} ${ingress?.join(' ') ?? ''}`
+      const targets =
+        this.#targets.get(key) ?? chooseTargets(around[ip.family], ingress, { node, links, published, defaultLink })
+      this.#targets.set(key, targets)
+      segments[ip.family] = this.#getSegment(targets, world)
+      // A node that is known to be outside the Layer 2 network of the address has none of its connections.
+      const isOutside = (name: string) => bgp.length === 0 && targets.hasOwnAddress && published.has(name)
+      const isSelected = (name: string) => [...l2, ...bgp].some(({ nodes }) => nodes.has(name))
+      const missed = targets.filtered.filter(
+        (name) => isSelected(name) && !isOutside(name) && this.#asksOn(name, world) !== undefined,
+      )
+      if (missed.length > 0) this.#filtered.set(service.key, explainFiltered(text, missed, targets.ingress))
+    }
+    return segments
+  }
+
+  #asksOn(name: string, { model }: World): boolean | undefined {
+    const { node, presence } = this.#options
+    if (name === node) return true
+    if (presence) return presence.asksOn(name)
+    return model.nodes.get(name)?.isLost ? undefined : true
+  }
+
+  #getSegment(targets: ForwardingTargets, world: World): NodeSegment {
+    if (this.#segments?.world !== world) this.#segments = { world, found: new Map() }
+    const known = this.#segments.found.get(targets)
+    if (known) return known
     const { model, speakers, drained } = world
-    const around = this.#surroundingsOf(model.nodes)
     const isLeaving = (name: string) =>
       !speakers.has(name) || drained?.has(name) || Boolean(model.nodes.get(name)?.leaving)
-    const { node, presence } = this.#options
-    const unlessLost = (name: string) => (model.nodes.get(name)?.isLost ? undefined : true)
-    const segmentOf = (family: Family) => {
-      const nodes = around[family].flatMap((one) => {
-        const asksOn = one.name === node || (presence ? presence.asksOn(one.name) : unlessLost(one.name))
-        return asksOn === undefined ? [] : { ...one, asksOn }
-      })
-      return new NodeSegment(nodes, isLeaving)
-    }
-    this.#segments = { world, found: { ipv4: segmentOf('ipv4'), ipv6: segmentOf('ipv6') } }
-    return this.#segments.found
+    const nodes = targets.nodes.flatMap((one) => {
+      const asksOn = this.#asksOn(one.name, world)
+      return asksOn === undefined ? [] : { ...one, asksOn }
+    })
+    const segment = new NodeSegment(nodes, isLeaving)
+    this.#segments.found.set(targets, segment)
+    return segment
   }
 }

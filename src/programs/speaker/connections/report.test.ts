@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { type SearchReading, searchFindings } from './report.ts'
 
 const counters = { found: 12, passed: 90, limited: 0, blocked: 0 }
-const WELL: SearchReading = { finds: true, obstacle: null, fault: null, counters }
+const WELL: SearchReading = { finds: true, obstacle: null, limitation: null, fault: null, counters }
 const blocked = (count: number) => ({ counters: { ...counters, blocked: count } })
 
 const CASES: readonly (readonly [string, Partial<SearchReading>, Partial<SearchReading>, RegExp])[] = [
@@ -18,6 +18,13 @@ const CASES: readonly (readonly [string, Partial<SearchReading>, Partial<SearchR
     blocked(1),
     blocked(2),
     /^connections 12 found,connectionsOff .* `ct state untracked` in OUTPUT$/,
+  ],
+  ['a limitation that has just begun', {}, { limitation: 'strict' }, /^connections 12 found$/],
+  [
+    'a limitation that lasts',
+    { limitation: 'strict' },
+    { limitation: 'strict' },
+    /^connections 12 found,connectionsOff strict$/,
   ],
   ['the firewall was opened', blocked(2), blocked(2), /^connections 12 found$/],
 ]

@@ -12,6 +12,8 @@ export type SearchReading = Readonly<{
   finds: boolean
   /** Why the search stays off on this node. */
   obstacle: string | null
+  /** Why the connections of some Service are not forwarded to some nodes. */
+  limitation: string | null
   /** Why the program writes no rules. */
   fault: string | null
   counters: ConnectionCounters
@@ -22,14 +24,16 @@ const READ_MS = 10_000
 
 /** The conditions after two readings. A program that starts again between them is no finding. */
 export function searchFindings(before: SearchReading, now: SearchReading): readonly Finding[] {
-  const { finds, obstacle, fault, counters } = now
+  const { finds, obstacle, limitation, fault, counters } = now
   if (obstacle !== null) return [finding('connectionsOff', `open connections are not kept: ${obstacle}`)]
   if (fault !== null && before.fault !== null) return [finding('connectionsProgramMissing', fault)]
   if (!finds) return []
   const blocked =
     'packets that this node passes on cannot leave; let its firewall accept `ct state untracked` in OUTPUT'
   const isBlocked = counters.blocked > 0 && (counters.blocked > before.counters.blocked || counters.passed === 0)
-  return [foundCondition(counters.found), ...(isBlocked ? [finding('connectionsOff', blocked)] : [])]
+  // While speakers start, their addresses are not known yet, so a limitation must last for two readings.
+  const cause = isBlocked ? blocked : before.limitation && limitation
+  return [foundCondition(counters.found), ...(cause ? [finding('connectionsOff', cause)] : [])]
 }
 
 function finding(code: NodeCode, message: string): Finding {

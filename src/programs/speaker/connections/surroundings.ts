@@ -20,6 +20,11 @@ export type SearchSurroundings = Readonly<Record<Family, readonly LinkedNode[]> 
 
 const off = (obstacle: string): SearchSurroundings => ({ ipv4: [], ipv6: [], obstacle })
 
+/** The links that can carry forwarded packets. A tunnel, such as WireGuard's, carries only packets for the addresses of its ends. */
+export function listForwardingLinks(links: readonly Link[]): readonly Link[] {
+  return links.filter(({ mac, noArp, addresses }) => mac !== null && !noArp && addresses.length > 0)
+}
+
 /** The Nodes with an InternalIP on a link of `node`, itself included, in the order of their addresses. */
 export function surroundingsOf(
   node: string,
@@ -30,8 +35,7 @@ export function surroundingsOf(
     const plane = OTHER_DATA_PLANES.get(name)
     if (plane) return off(`${plane} (there is an interface ${name})`)
   }
-  // A tunnel, such as WireGuard's, carries only packets for the addresses of its ends.
-  const wires = links.filter(({ mac, noArp, addresses }) => mac !== null && !noArp && addresses.length > 0)
+  const wires = listForwardingLinks(links)
   const linked = (family: Family) => {
     const found = [...nodes.values()].flatMap(({ name, addresses }) => {
       const ip = addresses.find((one) => one.family === family && onLink(one, wires))

@@ -23,6 +23,7 @@
  *  20 unusable  each: u8 index in UNUSABLE_REASONS, plus 128 for NDP, plus 64 if no interface is usable ·
  *               the names of the interface, its master and its replacement, each followed by 00
  *  21 prefersReady u8 1; absent with --prefer-ready-endpoints=false
+ *  24 forwarding as in forwarding-metadata.ts; only with --connections=find
  */
 import { formatMac, fromHex, parseMac, toHex } from '../../../lib/bytes.ts'
 import { WIDTH } from '../../../lib/ip.ts'
@@ -30,6 +31,12 @@ import { ipBytes, readIp } from '../../../lib/ip-bytes.ts'
 import { type Cidr, mask } from '../../../lib/prefix.ts'
 import { UNUSABLE_REASONS, type UnusableInterface } from '../../../lib/unusable-interface.ts'
 import type { Seniority } from '../../../plan/world.ts'
+import {
+  decodeForwardingMetadata,
+  encodeForwardingMetadata,
+  type ForwardingMetadata,
+  MAX_FORWARDING_BYTES,
+} from './forwarding-metadata.ts'
 import { decodeGates, encodeGates, type GateStates, gatesThatFit } from './gate-states.ts'
 
 /** memberlist's limit (MetaMaxSize). */
@@ -50,6 +57,8 @@ export type Metadata = Readonly<{
   unheard: boolean
   /** Its node has the rules that pass on a packet of an unknown connection. */
   finds?: boolean
+  /** How other nodes can forward connections to its node; absent if it does not forward, or has not read its Node yet. */
+  forwarding?: ForwardingMetadata
   version: string
   /** 0: it is not watched. */
   watchPort: number
@@ -97,6 +106,7 @@ const KINDS = {
   spreads: 14,
   unusable: 20,
   prefersReady: 21,
+  forwarding: 24,
 } as const
 const ANNOUNCES = 1
 const MUTE = 4
@@ -138,6 +148,7 @@ export function encodeMetadata(metadata: Metadata): Uint8Array {
   put(KINDS.unplugged, encodeNames(unplugged))
   put(KINDS.lacking, encodeNames(lacking))
   put(KINDS.unusable, (metadata.unusable ?? []).map(encodeUnusable))
+  if (metadata.forwarding) put(KINDS.forwarding, encodeForwardingMetadata(metadata.forwarding), MAX_FORWARDING_BYTES)
   const room = Math.min(GATE_BYTES, METADATA_BYTES - out.length - 3)
   const told = gatesThatFit([...gates.keys()], room)
   put(KINDS.gates, [encodeGates(new Map(told.map((gate) => [gate, gates.get(gate) ?? 'pending'])))])
@@ -177,6 +188,7 @@ function parse(bytes: Uint8Array): Metadata | null {
     drained: (flags & DRAINED) !== 0,
     unheard: (flags & UNHEARD) !== 0,
     ...((flags & FINDS) !== 0 && { finds: true }),
+    ...(field('forwarding').length > 0 && { forwarding: decodeForwardingMetadata(field('forwarding')) }),
     version: text(field('version')).replaceAll(/[^\w.+-]/g, ''),
     watchPort: field('watch').length < 2 ? 0 : word(field('watch'), 0),
     ...(field('watch')[2] === 1 && { watchesFew: true }),

@@ -28,6 +28,7 @@ export class ConfigurationState {
   /** By topic. */
   readonly #findings = new Map<string, readonly Finding[]>()
   #drained = ''
+  #openConnections: number | null = null
   #surrounding: Surrounding = { networks: [], strangers: [] }
   /** The status that the object has, or is about to have. */
   #told: Fields | null = null
@@ -73,6 +74,12 @@ export class ConfigurationState {
     this.#put()
   }
 
+  /** Sets `status.openConnections`; null removes the field. */
+  setOpenConnections(count: number | null): void {
+    this.#openConnections = count
+    this.#put()
+  }
+
   /** The existing object was read; nothing is written before. */
   begin(): void {
     this.#begun = true
@@ -90,6 +97,7 @@ export class ConfigurationState {
       summary: this.#summary,
       findings: isDrained ? [...findings, drained] : findings,
       lists: this.#surrounding,
+      openConnections: this.#openConnections,
       said: this.#told,
       wallMs: clock.wallMs(),
     })

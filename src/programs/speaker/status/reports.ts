@@ -233,6 +233,11 @@ export class Reports {
     this.#state.surrounded(surrounding)
   }
 
+  /** Takes the number of connections that still pass through this drained node; null if it is not drained, or not known. */
+  setOpenConnections(count: number | null): void {
+    this.#state.setOpenConnections(count)
+  }
+
   /** Takes the findings about closed paths to other speakers. Each new finding is an Event of this Node, too. */
   torn(findings: readonly Finding[]): void {
     const fresh = findings.filter(({ message }) => !this.#torn.some((told) => told.message === message))

@@ -117,6 +117,12 @@ spec:
                       prefix:
                         description: The network, such as 192.168.1.0/24.
                         type: string
+                openConnections:
+                  description: The number of open TCP connections to Service addresses that entered the cluster at this node, and
+                    break if it goes down. Set only while the node is drained and forwards connections, and updated every 5 seconds.
+                  type: integer
+                  format: int64
+                  minimum: 0
                 result:
                   description: Valid, Invalid, or Unknown before the first look at the configuration.
                   type: string

@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Keeps the forwarding history by address instead of by Service, so that it survives when an address moves to another Service.
+ * Between the two Services nobody has the address, so its history and its rules stay for a while after it is released.
+ */
+import type { ConnectionRules } from '../../../connections/client.ts'
+import type { Clock, Timer } from '../../../lib/clock.ts'
+import type { ForwardingHistory } from '../../../plan/search.ts'
+
+/** `kubectl metallb move` waits this long for the controller. */
+const RETAIN_MS = 60_000
+const NO_HISTORY: ForwardingHistory = { owners: [] }
+
+export class AddressHistory {
+  readonly #rules: Pick<ConnectionRules, 'set' | 'retain'>
+  readonly #clock: Clock
+  /** The addresses of each Service. */
+  readonly #services = new Map<string, readonly string[]>()
+  /** `references` counts the Services that have the address, or have released it within RETAIN_MS. */
+  readonly #addresses = new Map<string, { references: number; history: ForwardingHistory }>()
+  readonly #timers = new Set<Timer>()
+  #releases = 0
+
+  constructor(rules: Pick<ConnectionRules, 'set' | 'retain'>, clock: Clock) {
+    this.#rules = rules
+    this.#clock = clock
+  }
+
+  /** Records the addresses that a Service has now; none if it is gone. Call it before the Service's rules are replaced. */
+  assign(service: string, addresses: readonly string[]): void {
+    const before = this.#services.get(service) ?? []
+    if (addresses.length > 0) this.#services.set(service, addresses)
+    else this.#services.delete(service)
+    for (const address of new Set(addresses).difference(new Set(before))) {
+      const entry = this.#addresses.get(address) ?? { references: 0, history: NO_HISTORY }
+      entry.references++
+      this.#addresses.set(address, entry)
+    }
+    const released = new Set(before).difference(new Set(addresses))
+    if (released.size > 0) this.#retain(service, released)
+  }
+
+  /** Returns the history of the first address of the Service that has one. */
+  get(service: string): ForwardingHistory {
+    return this.#listEntries(service).find(({ history }) => history !== NO_HISTORY)?.history ?? NO_HISTORY
+  }
+
+  /** Stores the history for all addresses of the Service. */
+  set(service: string, history: ForwardingHistory): void {
+    for (const entry of this.#listEntries(service)) entry.history = history
+  }
+
+  /** Cancels all timers. */
+  close(): void {
+    for (const timer of this.#timers) timer.cancel()
+  }
+
+  #listEntries(service: string) {
+    return (this.#services.get(service) ?? []).flatMap((address) => this.#addresses.get(address) ?? [])
+  }
+
+  #retain(service: string, released: ReadonlySet<string>): void {
+    const copy = `${service} ${this.#releases++}`
+    this.#rules.retain(service, copy)
+    const timer = this.#clock.after(RETAIN_MS, () => {
+      this.#timers.delete(timer)
+      this.#rules.set(copy, { finds: [], rejects: [] })
+      for (const address of released) {
+        const entry = this.#addresses.get(address)
+        if (entry && --entry.references === 0) this.#addresses.delete(address)
+      }
+    })
+    this.#timers.add(timer)
+  }
+}

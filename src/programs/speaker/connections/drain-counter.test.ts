@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { SimClock } from '../../../../test/sim/clock.ts'
+import { DrainCounter } from './drain-counter.ts'
+
+test('DrainCounter counts only while the node is drained, and withdraws its result afterwards', async () => {
+  const clock = new SimClock()
+  const counts = [7, null, 0]
+  const results: (number | null)[] = []
+  const counter = new DrainCounter({
+    clock,
+    count: () => Promise.resolve(counts.shift() ?? null),
+    onCount: (count) => results.push(count),
+  })
+  counter.setDrained(false)
+  await clock.advance(10_000)
+  counter.setDrained(true)
+  counter.setDrained(true)
+  await clock.advance(11_000)
+  counter.setDrained(false)
+  await clock.advance(10_000)
+  assert.deepEqual(results, [7, null, 0, null])
+})

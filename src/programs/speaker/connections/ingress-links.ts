@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Determines the interfaces on which the packets for a Service address arrive at this node. Pure. */
+import type { Ip } from '../../../lib/ip.ts'
+import type { Link } from '../../../lib/net.ts'
+import { onLink } from '../../../lib/on-link.ts'
+import type { BgpAdvertisement, L2Advertisement } from '../../../model/advertisement.ts'
+import type { Peer } from '../../../model/peer.ts'
+import { admits } from '../../../plan/bgp-routes.ts'
+
+/** The advertisements of one Service, and what they mean on one node. */
+export type IngressInput = Readonly<{
+  node: string
+  l2: readonly L2Advertisement[]
+  bgp: readonly BgpAdvertisement[]
+  peers: readonly Peer[]
+  /** The links of the node that have an address. */
+  links: readonly Link[]
+}>
+
+/**
+ * Returns the names of the interfaces, sorted. The result is null if the configuration does not decide it: for an address
+ * outside the node's networks whose L2Advertisement names no interface, and for a BGP peer behind a router.
+ */
+export function findIngressLinks(ip: Ip, input: IngressInput): readonly string[] | null {
+  const names = [...findLayer2Links(ip, input), ...findBgpLinks(input)]
+  const known = names.filter((name) => name !== undefined)
+  return known.length === 0 || known.length < names.length ? null : [...new Set(known)].toSorted()
+}
+
+/** Clients and routers resolve an address only in the network that contains it. */
+function findLayer2Links(ip: Ip, { node, l2, links }: IngressInput): readonly (string | undefined)[] {
+  const ads = preferOwn(l2, node)
+  if (ads.length === 0) return []
+  if (ads.some(({ interfaces }) => interfaces.length === 0)) return [onLink(ip, links)?.link.name]
+  const named = ads.flatMap(({ interfaces }) => interfaces)
+  const present = links.filter(({ name }) => named.includes(name))
+  const inNetwork = onLink(ip, present)
+  return inNetwork ? [inNetwork.link.name] : named
+}
+
+function findBgpLinks({ node, bgp, peers, links }: IngressInput): readonly (string | undefined)[] {
+  const ads = preferOwn(bgp, node)
+  if (ads.length === 0) return []
+  return peers
+    .filter((peer) => peer.nodes.has(node) && ads.some((ad) => admits(ad, peer)))
+    .map(({ address, interface: name }) => name ?? (address ? onLink(address, links)?.link.name : undefined))
+}
+
+/** A node that no advertisement selects any more still forwards, on the interfaces that the other nodes use. */
+function preferOwn<Ad extends Readonly<{ nodes: ReadonlySet<string> }>>(
+  ads: readonly Ad[],
+  node: string,
+): readonly Ad[] {
+  const own = ads.filter(({ nodes }) => nodes.has(node))
+  return own.length > 0 ? own : ads
+}

@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Tracks the interfaces of this node and of the other nodes, as far as they decide by which address a packet is forwarded. */
+import { isDeepStrictEqual } from 'node:util'
+import { localLinks, type NamePattern } from '../../../l2/scan.ts'
+import type { Link } from '../../../lib/net.ts'
+import type { Node } from '../../../model/node.ts'
+import type { ForwardingMetadata } from '../ring/forwarding-metadata.ts'
+import { describeOwnLinks } from './forwarding-targets.ts'
+
+export type TopologyTrackerOptions = Readonly<{
+  node: string
+  excludeInterfaces: readonly NamePattern[]
+  /** Reads the settings of this node's kernel. */
+  kernel: Readonly<{ isStrict(link: string): boolean; defaultLink(): string | null }>
+  /** Called when `published` or `defaultLink` has changed. */
+  onChange(): void
+}>
+
+export class TopologyTracker {
+  /** By node. An entry stays while the speaker is away, because its node still holds connections. */
+  readonly published = new Map<string, ForwardingMetadata>()
+  /** The interface of the IPv4 default route. It is read only where it matters, which is when some filter is strict. */
+  defaultLink: string | null = null
+  readonly #options: TopologyTrackerOptions
+
+  constructor(options: TopologyTrackerOptions) {
+    this.#options = options
+  }
+
+  /** What this node publishes; undefined before the first `updateOwn`. */
+  get own(): ForwardingMetadata | undefined {
+    return this.published.get(this.#options.node)
+  }
+
+  /** Reads the settings of this node again, and forgets deleted Nodes. `links`: those that have an address. */
+  updateOwn(nodes: ReadonlyMap<string, Node>, links: readonly Link[]): void {
+    const { node, excludeInterfaces, kernel, onChange } = this.#options
+    for (const name of this.published.keys()) if (name !== node && !nodes.has(name)) this.published.delete(name)
+    const internalIps = nodes.get(node)?.addresses ?? []
+    const { addresses } = describeOwnLinks([...localLinks(links, excludeInterfaces).values()], internalIps, () => false)
+    // The InternalIP may be on an interface that is excluded from Layer 2.
+    const { isStrict } = describeOwnLinks(links, internalIps, kernel.isStrict)
+    const hasChanged = this.#store(node, { addresses, isStrict })
+    const before = this.defaultLink
+    this.defaultLink = this.published.values().some((one) => one.isStrict) ? kernel.defaultLink() : null
+    if (hasChanged || this.defaultLink !== before) onChange()
+  }
+
+  /** Takes what the other live speakers publish. */
+  updateOthers(members: readonly Readonly<{ name: string; forwarding: ForwardingMetadata | undefined }>[]): void {
+    const changed = members.filter(({ name, forwarding }) => forwarding && this.#store(name, forwarding))
+    if (changed.length > 0) this.#options.onChange()
+  }
+
+  /** Returns whether the entry has changed. */
+  #store(name: string, metadata: ForwardingMetadata): boolean {
+    const before = this.published.get(name)
+    this.published.set(name, metadata)
+    return before !== metadata && !isDeepStrictEqual(before, metadata)
+  }
+}
