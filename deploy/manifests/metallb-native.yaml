@@ -1243,6 +1243,14 @@ spec:
                       type: string
                   type: object
                 type: array
+              openConnections:
+                description: The number of open TCP connections to Service addresses
+                  that entered the cluster at this node, and break if it goes down.
+                  Set only while the node is drained and forwards connections, and
+                  updated every 5 seconds.
+                format: int64
+                minimum: 0
+                type: integer
               result:
                 description: Valid, Invalid, or Unknown before the first look at the
                   configuration.

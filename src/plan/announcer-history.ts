@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Tracks the nodes that announced an address by BGP for other Pods than the present ones. After `kubectl metallb move`, or a
+ * Tracks the nodes that announced an address for other Pods than the present ones. After `kubectl metallb move`, or a
  * change of the selector or the traffic policy, those Pods still run, and their nodes still hold connections.
  */
 import type { AnnouncedService } from '../model/service.ts'
@@ -8,7 +8,7 @@ import type { AnnouncedService } from '../model/service.ts'
 export type AnnouncerHistory = Readonly<{
   /** The Service and traffic policy that `current` belongs to. */
   source: string
-  /** Some of the nodes that may announce the address. */
+  /** The nodes that may announce the address, as far as they fit; the likeliest first. */
   current: readonly string[]
   /** The nodes that could announce it before and cannot now, the latest first. */
   former: readonly string[]

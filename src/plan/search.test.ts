@@ -19,6 +19,8 @@ type Sketch = Readonly<{
   bare?: readonly number[]
   elsewhere?: readonly number[]
   routed?: true
+  /** The owners announced the address for another Service. */
+  moved?: true
 }>
 
 function planAt({
@@ -31,6 +33,7 @@ function planAt({
   bare = [],
   elsewhere = [],
   routed,
+  moved,
 }: Sketch): Readonly<{ hops: number[]; returnTo: number | undefined }> {
   const names = rankingOf({ candidates: Array.from({ length: nodes }, (_, at) => `n${at}`), ads: [], ip: '10.0.0.1' })
   const named = (numbers: readonly number[]) => numbers.map((at) => names[at] ?? '')
@@ -48,6 +51,7 @@ function planAt({
     node: names[me] ?? '',
     segments: { ipv4: segment, ipv6: segment },
     owners: named(owners),
+    announcers: moved && { source: 'default/old Local', current: named(owners), former: [] },
     answers,
   }
   const asked = service({ externalTrafficPolicy: pods ? 'Local' : 'Cluster' })
@@ -68,9 +72,13 @@ const CASES: readonly (readonly [string, Sketch, readonly number[]])[] = [
   ['any other node is ready to ask the one that answers', { me: 25 }, [0, 0, 0]],
   ['among a thousand nodes, only the first ones are', { me: 7, nodes: 1000 }, [0, 0, 0]],
   ['and the others ask nobody', { me: 8, nodes: 1000 }, []],
-  ['Local: only nodes with Pods are guessed', { me: 3, pods: [3, 11, 17] }, [11, 11, 17]],
-  ['Local: a former owner without endpoints comes first', { me: 3, pods: [3, 11, 17], owners: [5] }, [5, 5, 11]],
-  ['Local: unless it lacks the rules', { me: 3, pods: [3, 11, 17], owners: [5], bare: [5] }, [11, 11, 17]],
+  ['Local: only nodes with Pods are asked', { me: 3, pods: [3, 11, 17], owners: [5] }, [11, 11, 17]],
+  [
+    'Local: the owner under the previous Service comes first',
+    { me: 3, pods: [3, 11, 17], owners: [5], moved: true },
+    [5, 5, 11],
+  ],
+  ['Local: unless it lacks the rules', { me: 3, pods: [3, 11, 17], owners: [5], moved: true, bare: [5] }, [11, 11, 17]],
   ['Local: a single Pod leaves nobody to ask', { me: 3, pods: [3] }, []],
   [
     'Local: the node of a terminating Pod stays a target',
@@ -112,7 +120,7 @@ for (const nodes of [1, 2, 3, 4, 5, 6, 30]) {
     const all = Array.from({ length: nodes }, (_, at) => at)
     assert.equal(findLastNode({ me: 0, nodes }), 0)
     assert.equal(findLastNode({ me: 0, nodes, pods: all, owners: all.toReversed() }), 0)
-    assert.equal(findLastNode({ me: 0, nodes, pods: [0], owners: all.toReversed() }), 0)
+    assert.equal(findLastNode({ me: 0, nodes, pods: [0], owners: all.toReversed(), moved: true }), 0)
     assert.deepEqual(
       all.map((me) => findLastNode({ me, nodes, routed: true })),
       all,

@@ -36,7 +36,7 @@ const NEAR = 8
 export type ForwardingHistory = Readonly<{
   /** The nodes that have answered for the address on Layer 2, the latest first. */
   owners: readonly string[]
-  /** Unset if the address was never announced by BGP. */
+  /** Unset if no node could announce the address yet. */
   announcers?: AnnouncerHistory | undefined
 }>
 
@@ -75,15 +75,16 @@ export function planSearch(service: AnnouncedService, endpoints: readonly Endpoi
     return announcer?.node
   }
   if (bgp.length > 0) restsOn?.(ALL_NODES) // any node that leaves may be asked
-  const owners = follows ? ownersAfter(site.owners, elect()) : []
-  const hasPods = ({ name }: SegmentNode) => pods?.has(name) !== false
+  const hasPods = (name: string) => pods?.has(name) !== false
   const isBarred = (name: string) => !world.ignoreExcludeLabel && world.model.nodes.get(name)?.excluded === true
   const isSelected = (name: string) => [...l2, ...bgp].some(({ nodes }) => nodes.has(name)) && !isBarred(name)
-  // With policy Cluster every node may announce, and a few of them stand for all.
-  const listAnnouncers = () =>
-    pods ? [...pods].filter(isSelected) : bgp.flatMap(({ nodes }) => [...nodes.values().take(MOST_TRIES)])
-  const announcers =
-    bgp.length > 0 ? updateAnnouncerHistory(site.announcers, service, listAnnouncers()) : site.announcers
+  const allOwners = follows ? ownersAfter(site.owners, elect()) : []
+  // With policy Cluster every node may announce, so a few of them stand for all.
+  const candidates = pods ? [...pods] : bgp.flatMap(({ nodes }) => [...nodes.values().take(MOST_TRIES)])
+  const current = [...new Set([...allOwners.filter(hasPods), ...candidates.filter(isSelected)])]
+  const announcers = updateAnnouncerHistory(site.announcers, service, current)
+  const former = announcers?.former ?? []
+  const owners = allOwners.filter((name) => hasPods(name) || former.includes(name) || current.length === 0)
   const searches = [...holding.ips.values()].flatMap((ip) => {
     const segment = site.segments[ip.family]
     const me = segment.get(node)
@@ -93,12 +94,12 @@ export function planSearch(service: AnnouncedService, endpoints: readonly Endpoi
     const inSegment = (names: readonly string[]) => names.flatMap((name) => segment.get(name) ?? [])
     // A node without endpoints may still hold the connections of Pods that the address led to before. It needs the rules,
     // because its kube-proxy would drop the packets of all other connections.
-    const listTargets = (names: readonly string[]) => inSegment(names).filter((one) => one.asksOn || hasPods(one))
+    const listTargets = (names: readonly string[]) => inSegment(names).filter((one) => one.asksOn || hasPods(one.name))
     const ranked = () => inSegment(rankingOf({ ...ballot, candidates: able.map(({ name }) => name) }))
     const terminating = inSegment([...findTerminatingNodes(service, endpoints, world)].filter(isSelected))
     const scene = { me, segment, able, terminating, owners: listTargets(owners), ranked }
     if (bgp.length === 0) return { ip, ask: askOnLayer2(scene), returnTo: findLayer2ReturnNode(scene, hasPods) }
-    const routed = { ...scene, able: addFormerAnnouncers(scene, listTargets(announcers?.former ?? [])) }
+    const routed = { ...scene, able: addFormerAnnouncers(scene, listTargets(former)) }
     return { ip, ask: askByBgp(routed), returnTo: findBgpReturnNode(routed, hasPods) }
   })
   return { searches, owners, announcers }
@@ -111,19 +112,19 @@ function addFormerAnnouncers({ able, segment }: Scene, former: Nodes): Nodes {
 }
 
 /** On Layer 2, a packet arrives at the node that answers. */
-function findLayer2ReturnNode({ me, able, owners }: Scene, hasPods: (node: SegmentNode) => boolean) {
-  const first = owners.find(hasPods) ?? able[0]
+function findLayer2ReturnNode({ me, able, owners }: Scene, hasPods: (name: string) => boolean) {
+  const first = owners.find(({ name }) => hasPods(name)) ?? able[0]
   return first === me ? undefined : first
 }
 
 /** Completes the circle that `askByBgp` begins. If that went by way of a node that leaves, the first node is not known. */
-function findBgpReturnNode({ me, segment, able }: Scene, hasPods: (node: SegmentNode) => boolean) {
+function findBgpReturnNode({ me, segment, able }: Scene, hasPods: (name: string) => boolean) {
   const row = able.length <= MOST_TRIES ? able : segment.staying(able)
   const place = placeIn(row, me, segment)
   if (row !== able) return [row[(place + 2) % row.length]].find((node) => node !== me)
   const others = [...row.slice(place), ...row.slice(0, place)].filter((node) => node !== me && node.asksOn)
   // Among three nodes, the third hop has already returned the packet.
-  return others.length === 2 && hasPods(me) ? undefined : others.find(hasPods)
+  return others.length === 2 && hasPods(me.name) ? undefined : others.find(({ name }) => hasPods(name))
 }
 
 /** Whether `node` may answer soon. Among many nodes, a few hashes mostly say no. */

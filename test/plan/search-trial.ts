@@ -5,7 +5,7 @@
  */
 import { planBgp } from '../../src/plan/bgp.ts'
 import { electL2 } from '../../src/plan/l2.ts'
-import { planSearch } from '../../src/plan/search.ts'
+import { type ForwardingHistory, planSearch } from '../../src/plan/search.ts'
 import { NodeSegment } from '../../src/plan/segment.ts'
 import { randomOf } from '../fuzz/mutations.ts'
 import { bgpAd, l2Ad, node, peer, service, world } from './sample-world.ts'
@@ -29,7 +29,7 @@ type Machine = {
   isBare: boolean
   trouble: Trouble | null
   hasStarted: boolean
-  owners: readonly string[]
+  history: ForwardingHistory
   ask: string[]
 }
 type Pod = { on: Machine; isEnding: boolean }
@@ -66,7 +66,14 @@ class Run {
     this.#random = randomOf(seed)
     this.#service = service({ ips: [`10.0.${seed >> 8}.${seed & 255}`], externalTrafficPolicy: trial.policy })
     const machines = Array.from({ length: trial.nodes }, (_, at): Machine => {
-      return { name: `node-${at}`, isBare: at < trial.bare, trouble: null, hasStarted: false, owners: [], ask: [] }
+      return {
+        name: `node-${at}`,
+        isBare: at < trial.bare,
+        trouble: null,
+        hasStarted: false,
+        history: { owners: [] },
+        ask: [],
+      }
     })
     this.#machines = new Map(machines.map((machine) => [machine.name, machine]))
     this.#pods = Array.from({ length: trial.pods }, () => ({ on: this.#pick(machines), isEnding: false }))
@@ -95,7 +102,7 @@ class Run {
     }
     const machine = this.#pick(this.#random() < 0.5 && this.#entries.length > 0 ? this.#entries : all)
     machine.trouble = this.#pick(['drained', 'speakerDead', 'off'] as const)
-    if (machine.trouble !== 'drained') Object.assign(machine, { hasStarted: false, owners: [] })
+    if (machine.trouble !== 'drained') Object.assign(machine, { hasStarted: false, history: { owners: [] } })
     if (machine.trouble !== 'off') return
     machine.ask = []
     this.#connections = this.#connections.filter(({ holder }) => holder !== machine)
@@ -129,10 +136,10 @@ class Run {
       const plan = planSearch(this.#service, endpoints, {
         ...site,
         segments,
-        owners: one.owners,
+        ...one.history,
         answers: one.name === owner,
       })
-      one.owners = plan.owners
+      one.history = { owners: plan.owners, announcers: plan.announcers }
       one.ask = one.isBare ? [] : (plan.searches[0]?.ask.map(({ name }) => name) ?? [])
       if (one.name === owner) this.#entries = [one]
       if (this.#trial.routed) {

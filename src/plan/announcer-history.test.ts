@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { updateAnnouncerHistory } from './announcer-history.ts'
+
+const OLD = { key: 'default/old', externalTrafficPolicy: 'Local' } as const
+
+/** Before each case, nodes a and b announce the address for OLD. */
+const CASES = [
+  { name: 'a rolling update adds no former node', service: OLD, nodes: ['b', 'c'], former: [] },
+  {
+    name: 'a move keeps the nodes that the new Service lacks',
+    service: { ...OLD, key: 'default/new' },
+    nodes: ['b', 'c'],
+    former: ['a'],
+  },
+  {
+    name: 'so does a new traffic policy',
+    service: { ...OLD, externalTrafficPolicy: 'Cluster' },
+    nodes: ['b'],
+    former: ['a'],
+  },
+  { name: 'so does a selector that replaces all nodes', service: OLD, nodes: ['c'], former: ['a', 'b'] },
+] as const
+for (const { name, service, nodes, former } of CASES) {
+  test(`updateAnnouncerHistory: ${name}`, () => {
+    const withoutEndpoints = updateAnnouncerHistory(updateAnnouncerHistory(undefined, OLD, ['a', 'b']), OLD, [])
+    const changed = updateAnnouncerHistory(withoutEndpoints, service, nodes)
+    assert.deepEqual(updateAnnouncerHistory(changed, service, nodes)?.former, former)
+  })
+}
