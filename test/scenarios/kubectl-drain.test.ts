@@ -27,6 +27,8 @@ next=$(($(cat turn) + 1))
 
 type Turn = readonly string[]
 
+const lines = (turn: Turn) => turn.map((each) => `layer2 ${each}\n`).join('')
+
 /** `counts`: the successive answers about open connections, each as the status of the condition and the number. */
 type DrainSetup = Readonly<{
   says: string
@@ -39,7 +41,6 @@ function drain({ says, turns, counts = ['/'], flags = [] }: DrainSetup) {
   const directory = scratchDirectory('kubectl-drain')
   for (const [name, script] of Object.entries({ kubectl: KUBECTL, sleep: SLEEP }))
     writeFileSync(join(directory, name), script, { mode: 0o755 })
-  const lines = (turn: Turn) => turn.map((each) => `layer2 ${each}\n`).join('')
   const files = {
     turn: '0',
     says,
