@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { monotonicMs } from '../../lab/failover-record.ts'
-import { assertSoleOwner, probe, startRing } from './failover-start.ts'
+import { assertSoleOwner, buildScene, probe, startRing } from './failover-start.ts'
 import { sleep } from './wire-namespace.ts'
 
 const TAKEN_OVER_MS = 2000
@@ -55,4 +55,26 @@ test('the switch is cut for so long that speakers forget each other: they find e
   await sleep(ONE_OWNER_MS + 1000)
   await assertSoleOwner(beyond, healedMs, ONE_OWNER_MS)
   await prober.settled(owner)
+})
+
+test('the advertised interface of the owner becomes a bridge port: another node answers, and the log names the bridge', async () => {
+  const scene = await buildScene({ interfaces: ['eth0'] })
+  await scene.startAll({})
+  const prober = await probe(scene, scene.addressesOf(['node-1'], 3))
+  await prober.settled(scene.macOf('node-1'))
+  const host = scene.host('node-1')
+  const changedMs = monotonicMs()
+  // The bridge gets the node's address first, so that the memberlist stays connected.
+  const commands = [
+    `link add br0 address ${host.plan.mac} up type bridge`,
+    `address add ${host.plan.address}/24 dev br0`,
+    'link set eth0 master br0',
+    'address flush dev eth0',
+  ]
+  await host.run(['sh', '-ec', commands.map((command) => `ip ${command}`).join('; ')])
+  await prober.takenOver(host.plan.mac, changedMs)
+  await scene.speaker('node-1').said('eth0 is a port of br0; name br0')
+  await scene.speaker('node-1').said('node-1 has no usable interface')
+  await sleep(ONE_OWNER_MS + 1000)
+  await assertSoleOwner(prober, changedMs, ONE_OWNER_MS)
 })
