@@ -12,8 +12,10 @@ export type ConnectionCounts = {
   opened: number
   /** Long-lived connections that their Pod ended in an orderly way, so they were open during its whole termination. */
   drained: number
-  /** The SYN was answered with a reset or an ICMP error. */
+  /** The SYN was answered with a reset, or with ICMP port unreachable. */
   refused: number
+  /** connect() failed in another way, for example because there was no route. */
+  unreachable: number
   /** The handshake did not complete within TIMEOUT_MS. */
   connectTimeouts: number
   /** The handshake completed, but took long enough for the SYN to be retransmitted. */
@@ -66,13 +68,18 @@ function openConnection(ip: string, counts: ConnectionCounts): void {
   })
   socket.on('end', () => close('resets'))
   // A reset that follows the handshake at once is reported by connect(), too.
-  socket.on('error', ({ code }: NodeJS.ErrnoException) =>
-    close(isEstablished || code === 'ECONNRESET' ? 'resets' : 'refused'),
-  )
+  socket.on('error', ({ code }: NodeJS.ErrnoException) => {
+    if (isEstablished || code === 'ECONNRESET') return close('resets')
+    console.error(`${new Date().toISOString()} connecting to ${ip} failed: ${code}`)
+    close(code === 'ECONNREFUSED' ? 'refused' : 'unreachable')
+  })
 }
 
 const counts = new Map(
-  ips.map((ip) => [ip, { opened: 0, drained: 0, refused: 0, connectTimeouts: 0, delayed: 0, resets: 0, timeouts: 0 }]),
+  ips.map((ip) => [
+    ip,
+    { opened: 0, drained: 0, refused: 0, unreachable: 0, connectTimeouts: 0, delayed: 0, resets: 0, timeouts: 0 },
+  ]),
 )
 const startMs = performance.now()
 // The rate follows the clock, so that a late timer does not lower it.

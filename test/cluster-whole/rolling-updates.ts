@@ -41,6 +41,9 @@ spec:
       containers:
         - name: echo
           image: localhost/metallb-lab/echo:1
+          resources: { requests: { cpu: 100m } }
+          # A new Pod is ready once it listens. The probe needs 30 s to fail, as with the default settings.
+          readinessProbe: { tcpSocket: { port: 8080 }, periodSeconds: 1, failureThreshold: 30 }
           env:
             - { name: NODE, valueFrom: { fieldRef: { fieldPath: spec.nodeName } } }
             - { name: ACCEPT_SECONDS, value: "3" }
@@ -68,12 +71,12 @@ export async function assertRollingUpdates(
   scene: ConnectionScene,
   expected: Expectation,
 ): Promise<void> {
-  for (const { protocol, refused, resets, timeouts, drained } of await measureRollingUpdates(
+  for (const { protocol, refused, unreachable, resets, timeouts, drained } of await measureRollingUpdates(
     t,
     scene,
     expected.updates,
   )) {
-    assert.equal(refused, 0, `${protocol}: connections were refused`)
+    assert.deepEqual({ protocol, refused, unreachable }, { protocol, refused: 0, unreachable: 0 })
     if (!expected.keepsConnections) continue
     assert.deepEqual({ protocol, resets, timeouts }, { protocol, resets: 0, timeouts: 0 })
     assert.ok(drained > 0, `${protocol}: no connection was open while a Pod terminated`)
