@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * `kubectl drain` with the chart installed, against a real API server, controller manager and scheduler. There are no
+ * kubelets: the test marks scheduled Pods as ready, and removes evicted ones.
+ */
+import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
+import { join } from 'node:path'
+import { after, before, test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { promisify } from 'node:util'
+import { type ApiServer, startApiServer } from '../../lab/cluster/api-server.ts'
+import { Child } from '../../lab/cluster/child.ts'
+import { componentDirectory } from '../../lab/cluster/components.ts'
+import { createNode } from '../../lab/cluster/objects.ts'
+import { scratchDirectory } from '../../lab/cluster/scratch.ts'
+import { until } from '../../lab/wait.ts'
+import { fieldAt, textAt } from '../../src/lib/unchecked.ts'
+import { CHART, helm } from '../../tools/chart.ts'
+
+const PODS = '/api/v1/namespaces/metallb-system/pods'
+const BUDGET = '/apis/policy/v1/namespaces/metallb-system/poddisruptionbudgets/metallb-controller'
+const TIMEOUT_MS = 60_000
+const ONLY_ON_A = 'controller.nodeSelector.kubernetes\\.io/hostname=a'
+
+let server: ApiServer
+let components: readonly Child[] = []
+let kubelets: Promise<void>
+let isRunning = true
+
+before(async () => {
+  const [directory, logs] = [await componentDirectory('node'), scratchDirectory('drain')]
+  server = await startApiServer({
+    audit: false,
+    flags: { 'disable-admission-plugins': 'ServiceAccount,TaintNodesByCondition', 'allow-privileged': 'true' },
+  })
+  const common = [`--kubeconfig=${server.kubeconfig}`, '--leader-elect=false', '--secure-port=0']
+  const start = (name: string, ...flags: readonly string[]) =>
+    new Child(name, [join(directory, name), ...common, ...flags], join(logs, `${name}.log`))
+  components = [
+    start('kube-controller-manager', '--controllers=deployment,replicaset,daemonset,disruption'),
+    start('kube-scheduler'),
+  ]
+  await addNode('a')
+  kubelets = runKubelets()
+})
+after(async () => {
+  isRunning = false
+  await kubelets
+  await Promise.all(components.map((child) => child.end()))
+  await server.stop()
+})
+
+async function addNode(name: string): Promise<void> {
+  await createNode(server.client, name, { address: '192.0.2.11', labels: { 'kubernetes.io/os': 'linux' } })
+  const allocatable = { cpu: '4', memory: '8Gi', pods: '110' }
+  await server.client.patchStatus({ apiVersion: 'v1', kind: 'Node', metadata: { name } }, { allocatable })
+}
+
+async function runKubelets(): Promise<void> {
+  const ready = { status: { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] } }
+  for (; isRunning; await sleep(100)) {
+    for (const pod of (await server.client.list(PODS)).items) {
+      const path = `${PODS}/${pod.metadata.name}`
+      if (fieldAt(pod, 'metadata', 'deletionTimestamp')) await server.client.send('DELETE', `${path}?gracePeriodSeconds=0`)
+      else if (textAt(pod, 'spec', 'nodeName') !== '' && textAt(pod, 'status', 'phase') === 'Pending')
+        await server.client.send('PATCH', `${path}/status`, { body: ready, type: 'application/merge-patch+json' })
+    }
+  }
+}
+
+async function kubectl(...args: readonly string[]): Promise<string> {
+  const place = ['--kubeconfig', server.kubeconfig, '--namespace', 'metallb-system']
+  return (await promisify(execFile)(server.kubectl, [...place, ...args])).stdout
+}
+
+/** Installs or upgrades the chart with these `--set` values, and waits until all controllers run. */
+async function install(...values: readonly string[]): Promise<void> {
+  await kubectl('uncordon', 'a')
+  const place = ['--kubeconfig', server.kubeconfig, '--namespace', 'metallb-system', '--create-namespace']
+  helm(['upgrade', '--install', 'metallb', CHART, ...place, ...values.flatMap((value) => ['--set', value])])
+  await kubectl('rollout', 'status', 'deployment/metallb-controller', `--timeout=${TIMEOUT_MS}ms`)
+}
+
+const drain = (timeoutMs = TIMEOUT_MS) => kubectl('drain', 'a', '--ignore-daemonsets', `--timeout=${timeoutMs}ms`)
+
+test('kubectl drain: the only node of a cluster is drained with the default values', async () => {
+  await install()
+  assert.match(await drain(), /node\/a drained/)
+})
+
+test('kubectl drain: the only one of three nodes that may run controllers is drained', async () => {
+  await Promise.all(['b', 'c'].map(addNode))
+  await install(ONLY_ON_A)
+  assert.match(await drain(), /node\/a drained/)
+})
+
+test('kubectl drain: podDisruptionBudget.enabled blocks that drain, as the guide says', async () => {
+  await install(ONLY_ON_A, 'podDisruptionBudget.enabled=true')
+  const allowsOne = async () => fieldAt(await server.client.get(BUDGET), 'status', 'disruptionsAllowed') === 1 || undefined
+  await until(allowsOne, () => 'the PodDisruptionBudget does not allow a disruption', TIMEOUT_MS)
+  await assert.rejects(drain(3000), /would violate the pod's disruption budget/)
+})
