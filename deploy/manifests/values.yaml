@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # The values of the chart from which `make generate` writes metallb-native.yaml, for installations without Helm.
 plainManifests: true
-podDisruptionBudget:
-  enabled: false
 prometheus:
   scrapeAnnotations: true
   metricsPort: 7472

@@ -62,7 +62,8 @@ async function runKubelets(): Promise<void> {
   for (; isRunning; await sleep(100)) {
     for (const pod of (await server.client.list(PODS)).items) {
       const path = `${PODS}/${pod.metadata.name}`
-      if (fieldAt(pod, 'metadata', 'deletionTimestamp')) await server.client.send('DELETE', `${path}?gracePeriodSeconds=0`)
+      if (fieldAt(pod, 'metadata', 'deletionTimestamp'))
+        await server.client.send('DELETE', `${path}?gracePeriodSeconds=0`)
       else if (textAt(pod, 'spec', 'nodeName') !== '' && textAt(pod, 'status', 'phase') === 'Pending')
         await server.client.send('PATCH', `${path}/status`, { body: ready, type: 'application/merge-patch+json' })
     }
@@ -97,7 +98,8 @@ test('kubectl drain: the only one of three nodes that may run controllers is dra
 
 test('kubectl drain: podDisruptionBudget.enabled blocks that drain, as the guide says', async () => {
   await install(ONLY_ON_A, 'podDisruptionBudget.enabled=true')
-  const allowsOne = async () => fieldAt(await server.client.get(BUDGET), 'status', 'disruptionsAllowed') === 1 || undefined
+  const allowsOne = async () =>
+    fieldAt(await server.client.get(BUDGET), 'status', 'disruptionsAllowed') === 1 || undefined
   await until(allowsOne, () => 'the PodDisruptionBudget does not allow a disruption', TIMEOUT_MS)
   await assert.rejects(drain(3000), /would violate the pod's disruption budget/)
 })

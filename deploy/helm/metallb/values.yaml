@@ -119,8 +119,13 @@ prometheus:
 securityContextConstraints:
   enabled: false
 
-# Turn this off if you create your own: Kubernetes evicts no Pod that has two.
+# Lets Kubernetes evict only one controller at a time, and likewise the Pods of `fleet`. Turn this on only if at least two nodes
+# can run them: otherwise `kubectl drain` never ends. Leave it off if you create your own: Kubernetes evicts no Pod that has two.
 podDisruptionBudget:
+  enabled: false
+
+# The Pod of `helm test`. Turn it off with `helm template | kubectl apply` or kustomize, which create it like any other object.
+tests:
   enabled: true
 
 networkpolicies:

@@ -1,7 +1,8 @@
 {{- include "metallb.defaults" . }}
-{{- if and (not .Values.plainManifests) .Values.controller.enabled (ne .Values.controller.webhookMode "disabled") }}
+{{- if and .Values.tests.enabled (not .Values.plainManifests) .Values.controller.enabled (ne .Values.controller.webhookMode "disabled") }}
 {{- $controller := list . "controller" }}
 # `helm test`: a Pod of the cluster reaches a controller as the API server does, which often fails in a new network.
+# It waits for the controllers, because `helm template | kubectl apply` starts it together with them.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -34,14 +35,24 @@ spec:
         - /usr/lib/metallb/node
         - --eval
         - |
-          const host = process.env.METALLB_WEBHOOK_SERVICE_SERVICE_HOST
-          require('node:https')
-            .get({ host, rejectUnauthorized: false, timeout: 10_000 }, () => process.exit(0))
-            .on('timeout', function () { this.destroy(new Error('no answer within 10 s')) })
-            .on('error', ({ message }) => {
-              console.error(`no controller answers at ${host}:443 (metallb-webhook-service): ${message}`)
+          const host = process.env.METALLB_WEBHOOK_SERVICE_SERVICE_HOST ?? 'metallb-webhook-service.{{ .Release.Namespace }}.svc'
+          const port = process.env.METALLB_WEBHOOK_SERVICE_SERVICE_PORT ?? 443
+          const limitSeconds = 240 // `helm test` itself gives up after 300 s, without this reason.
+          function connect(onError) {
+            require('node:https')
+              .get({ host, port, rejectUnauthorized: false, timeout: 10_000 }, () => process.exit(0))
+              .on('timeout', function () { this.destroy(new Error('no answer within 10 s')) })
+              .on('error', onError)
+          }
+          connect(function retry({ message }) {
+            const where = `at ${host}:${port} (metallb-webhook-service)`
+            if (performance.now() >= limitSeconds * 1000) {
+              console.error(`no controller answered ${where} within ${limitSeconds} s: ${message}`)
               process.exit(1)
-            })
+            }
+            console.log(`waiting for a controller ${where}: ${message}`)
+            setTimeout(connect, 1000, retry)
+          })
       securityContext:
         allowPrivilegeEscalation: false
         readOnlyRootFilesystem: true
