@@ -35,7 +35,7 @@ type Fields = Partial<Snapshot & Pick<Overview, 'services'>>
 
 function snapshotOf(objects: readonly KubeObject[], { services = [WEB], ...fields }: Fields = {}): Snapshot {
   const draft = draftModel(objects, { namespace: NAMESPACE })
-  const taken = [...takenAddresses(draft.model.nodes.values()).values()]
+  const taken = [...takenAddresses(draft.model).values()]
   return {
     nowMs: NOW_MS,
     namespace: NAMESPACE,

@@ -61,7 +61,7 @@ function allocateAutomatically(ledger: Ledger, request: Request): Found {
 /**
  * The first of `pools` that offers what the families and their policy ask for. PreferDualStack takes one address of
  * each family if a pool has both, else one of the primary family, else one of the other. A pool that has only
- * kept addresses or those of strangers left comes after the others.
+ * kept addresses left comes after the others. Hints (taken.ts) play no part in the choice of the pool.
  */
 function choose(ledger: Ledger, request: Request, pools: readonly Pool[]): Found | null {
   const { service, terms, stack } = request
@@ -83,5 +83,5 @@ function choose(ledger: Ledger, request: Request, pools: readonly Pool[]): Found
 }
 
 function isLastChoice(ledger: Ledger, ips: Bid['ips']): boolean {
-  return ips.some((ip) => ledger.takenAt(ip)?.by === 'stranger' || ledger.promises.keptAt(formatIp(ip)).length > 0)
+  return ips.some((ip) => ledger.promises.keptAt(formatIp(ip)).length > 0)
 }

@@ -14,6 +14,7 @@ import { addressesOf } from './address-lists.ts'
 import { Clashes, type Party } from './clashes.ts'
 import { isWritten, postpone, type Verdict, withHolding } from './converge.ts'
 import { convergeInSteps } from './converge-all.ts'
+import { mustAwaitProbes, undoAllocation } from './defer.ts'
 import { Ledger } from './ledger.ts'
 import { Notes } from './notes.ts'
 import { reservationFor } from './promised.ts'
@@ -66,6 +67,8 @@ export class Allocator<One extends Applicant> {
   readonly #isHeldBack: (service: Service) => boolean
   readonly #waiting = new Waiting()
   readonly #dirty = new Set<string>()
+  /** Services whose allocation waits until a pool has been probed. */
+  readonly #deferred = new Set<string>()
   /** LoadBalancers of a class that is not ours. */
   readonly #foreign = new Map<string, Service>()
   readonly #clashes = new Clashes(this.ledger)
@@ -100,6 +103,7 @@ export class Allocator<One extends Applicant> {
   gone(key: string): void {
     this.#waiting.remove(key)
     this.#dirty.delete(key)
+    this.#deferred.delete(key)
     this.notes.gone(key)
     this.reservations.gone(key, this.ledger.leaseOf(key)?.ips ?? [])
     this.#waiting.free(this.ledger.release(key))
@@ -139,6 +143,18 @@ export class Allocator<One extends Applicant> {
   /** Sets the addresses that something else than a Service has. No Service loses an address by that. */
   avoid(taken: TakenAddresses): void {
     this.#waiting.free(this.ledger.setTaken(taken))
+  }
+
+  /**
+   * Sets the names of the pools whose first free addresses are being probed. A Service that would be given a free address
+   * of such a pool gets no verdict until the pool leaves this set. It does not move on to another pool.
+   */
+  awaitProbes(pools: ReadonlySet<string>): void {
+    const isAnyDone = !this.ledger.probingPools.isSubsetOf(pools)
+    this.ledger.probingPools = pools
+    if (!isAnyDone) return
+    for (const key of this.#deferred) this.#dirty.add(key)
+    this.#deferred.clear()
   }
 
   /** There is no valid configuration yet: tells waiting Services what prevents one. The others keep their addresses. */
@@ -222,6 +238,12 @@ export class Allocator<One extends Applicant> {
       const keeps = lease?.ips.join() === service.ingress.map(({ ip }) => ip).join()
       this.#waiting.free(keeps ? freed : this.ledger.release(service.key))
       this.#waiting.free(this.ledger.reserve(service.key, keeps ? [] : addressesOf(service)))
+      return null
+    }
+    if (mustAwaitProbes(this.ledger, service, lease)) {
+      this.#deferred.add(service.key)
+      this.#waiting.remove(service.key) // Otherwise the address that it gives back would wake it again at once.
+      this.#waiting.free([...freed, ...undoAllocation(this.ledger, service, lease)])
       return null
     }
     this.#waiting.free(this.ledger.reserve(service.key, []))

@@ -27,7 +27,7 @@ import { notTakenBack } from './recall.ts'
 import { FAMILY_NAME, notConfigured, quoted, type Refusal } from './refusal.ts'
 import { isOpen, type Request, requestOf } from './request.ts'
 import { allocationFailed, normal, type Review, review, type ServiceEvent, warning } from './review.ts'
-import { isServedBy, sentenceAbout } from './taken.ts'
+import { isServedBy, sentenceAbout, type Taken } from './taken.ts'
 
 /** The annotation with the pool of a lease. It is written together with the addresses. */
 export const ALLOCATED_FROM_POOL = PREFIX + WRITTEN
@@ -136,7 +136,9 @@ function allocateAnew(ledger: Ledger, request: Request): Step {
 
 /** The warning for a Service that has just got these addresses, if something else has one of them. */
 function ofTaken(ledger: Ledger, { service, wanted }: Request, ips: readonly Ip[]): readonly ServiceEvent[] {
-  const taken = ips.flatMap((ip) => ledger.takenAt(ip) ?? []).filter((one) => !isServedBy(one, service))
+  // Proxy ARP answers for any address, so a weak hint is no reason to ask for another one.
+  const isRelevant = (one: Taken) => !isServedBy(one, service) && (isOpen(wanted) || !one.isWeak)
+  const taken = ips.flatMap((ip) => ledger.takenAt(ip) ?? []).filter(isRelevant)
   if (taken.length === 0) return []
   const advice = isOpen(wanted) ? 'no other address was free, so add addresses to the pool' : 'ask for another address'
   return [warning('addressTaken', `${join(taken.map(sentenceAbout), '; ')}; ${advice}`)]

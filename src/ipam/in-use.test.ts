@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { pinned, pool, reservation, service } from '../../test/ipam/objects.ts'
+import { asks, dual, holds, pinned, pool, ports, reservation, service } from '../../test/ipam/objects.ts'
+import { parseIp } from '../lib/ip.ts'
 import type { Pool } from '../model/pool.ts'
 import type { Service } from '../model/service.ts'
 import { Allocator, type Applicant } from './allocator.ts'
-import { takenAddresses } from './taken.ts'
+import { takenAddresses, wronglyHeld } from './taken.ts'
 
 const THREE = '192.0.2.1-192.0.2.3'
 const INTERNAL = pool('internal', THREE, pinned({ priority: 1, namespaces: ['default'] }))
@@ -34,7 +35,7 @@ function createAllocator(pools: readonly Pool[]) {
   /** A different host answers for each of these addresses. */
   const answerFor = (...addresses: readonly string[]) => {
     const answers = addresses.map((address, at) => ({ address, mac: `02:00:00:00:00:0${at}` }))
-    allocator.avoid(takenAddresses([], [], answers))
+    allocator.avoid(takenAddresses(null, [], { answers }))
   }
   return { allocator, reconcile, apply, remove, answerFor }
 }
@@ -54,10 +55,9 @@ test('Allocator: probe answers do not make it give away a retained address', () 
   assert.deepEqual(apply(service('old')), ['old=192.0.2.1'])
 })
 
-test('Allocator: a recreated Service whose last address is answered for gets another one of the same pool', () => {
-  const { allocator, apply, remove, answerFor } = createAllocator([PUBLIC])
-  apply(service('web'))
-  remove('web')
+test('Allocator: a Service whose last address is answered for gets another one of the same pool', () => {
+  const { allocator, apply, answerFor } = createAllocator([PUBLIC])
+  apply(service('web', { type: 'ClusterIP', ...holds('203.0.113.0') }))
   allocator.configure({ pools: [INTERNAL, PUBLIC], heldPools: [] }, '')
   answerFor('203.0.113.0')
   assert.deepEqual(apply(service('web')), ['web=203.0.113.1'])
@@ -69,4 +69,80 @@ test('Allocator: probe answers for all addresses do not leave a reservation with
   allocator.reservations.set('r', reservation('r', '', { pool: 'lan' }))
   reconcile()
   assert.deepEqual(allocator.reservations.stateOf('r')?.addresses, ['192.0.2.1'])
+})
+
+test('Allocator: a dual-stack Service gets the free IPv6 address before one that answered', () => {
+  const { apply, answerFor } = createAllocator([pool('lan', `${THREE} 2001:db8::1-2001:db8::2`)])
+  answerFor('192.0.2.1', '2001:db8::1')
+  assert.deepEqual(apply(service('web', dual)), ['web=192.0.2.2,2001:db8::2'])
+})
+
+test('Allocator: behind proxy ARP, the address for which another host answers is given last', () => {
+  const { allocator, apply } = createAllocator([pool('lan', '192.0.2.1-192.0.2.5')])
+  const byProxy = [2, 3, 4, 5].map((host) => ({ address: `192.0.2.${host}`, mac: '02:00:00:00:00:fe' }))
+  const answers = [{ address: '192.0.2.1', mac: '02:00:00:00:00:01' }, ...byProxy]
+  allocator.avoid(takenAddresses(null, [], { answers }))
+  assert.deepEqual(apply(service('web')), ['web=192.0.2.2'])
+})
+
+test('Allocator: an address on an interface of a node is given last', () => {
+  const { allocator, apply } = createAllocator([pool('lan', '192.0.2.1-192.0.2.2')])
+  allocator.avoid(takenAddresses(null, [], { interfaces: [['a', [{ address: '192.0.2.1', interface: 'lo' }]]] }))
+  assert.deepEqual(apply(service('a'), service('b')), ['a=192.0.2.2', 'b=192.0.2.1'])
+})
+
+test('Allocator: the address of a BGPPeer is given only on request, and is an error unless the Service is the peer', () => {
+  const { allocator, apply } = createAllocator([pool('lan', '192.0.2.1-192.0.2.2')])
+  const peers = [{ name: 'tor', address: parseIp('192.0.2.1') ?? null, port: 179 }]
+  const taken = takenAddresses({ nodes: new Map(), peers })
+  allocator.avoid(taken)
+  assert.deepEqual(apply(service('a'), service('b')), ['a=192.0.2.2', 'b='])
+  assert.deepEqual(apply(service('c', asks({ loadBalancerIPs: '192.0.2.1' }))), ['c=192.0.2.1'])
+  assert.equal(wronglyHeld(service('c', holds('192.0.2.1')), taken)?.what, 'the address of BGPPeer tor')
+  assert.equal(wronglyHeld(service('c', { ...holds('192.0.2.1'), ...ports('TCP/179') }), taken), undefined)
+})
+
+test('Allocator.awaitProbes: only a Service that needs a free address of that pool waits, and it stays with the pool', () => {
+  const { allocator, reconcile, apply, answerFor } = createAllocator([INTERNAL, PUBLIC])
+  allocator.awaitProbes(new Set(['internal']))
+  const others = [
+    service('holder', holds('192.0.2.3')),
+    service('other/elsewhere'),
+    service('other/exact', asks({ loadBalancerIPs: '203.0.113.9' })),
+  ]
+  assert.deepEqual(apply(service('web'), ...others), ['holder=192.0.2.3', 'elsewhere=203.0.113.0', 'exact=203.0.113.9'])
+  answerFor('192.0.2.1')
+  assert.deepEqual(reconcile(), [])
+  allocator.awaitProbes(new Set())
+  assert.deepEqual(reconcile(), ['web=192.0.2.2'])
+})
+
+test('Allocator.awaitProbes: a Service that waited for a full pool waits on when the pool grows', () => {
+  const { allocator, reconcile, apply } = createAllocator([pool('lan', '192.0.2.1/32')])
+  assert.deepEqual(apply(service('a'), service('b')), ['a=192.0.2.1', 'b='])
+  allocator.awaitProbes(new Set(['lan']))
+  allocator.configure({ pools: [pool('lan', THREE)], heldPools: [] }, '')
+  assert.deepEqual(reconcile(), ['a=192.0.2.1'])
+  allocator.awaitProbes(new Set())
+  assert.deepEqual(reconcile(), ['b=192.0.2.2'])
+})
+
+test('Allocator.awaitProbes: the old address of a Service that changes its pool is not given away while it waits', () => {
+  const { allocator, reconcile, apply } = createAllocator([INTERNAL, PUBLIC])
+  allocator.awaitProbes(new Set(['internal']))
+  assert.deepEqual(apply(service('web', { ...holds('203.0.113.0'), ...asks({ 'address-pool': 'internal' }) })), [])
+  assert.deepEqual(apply(service('other/next')), ['next=203.0.113.1'])
+  allocator.awaitProbes(new Set())
+  assert.deepEqual(reconcile(), ['web=192.0.2.1'])
+  assert.deepEqual(apply(service('other/last')), ['last=203.0.113.0'])
+})
+
+test('Allocator.awaitProbes: a reservation and its Service get their address after the probes', () => {
+  const { allocator, reconcile, apply, answerFor } = createAllocator([pool('lan', THREE)])
+  allocator.awaitProbes(new Set(['lan']))
+  allocator.reservations.set('r', reservation('r', '', { pool: 'lan', service: 'default/web' }))
+  assert.deepEqual(apply(service('web')), [])
+  answerFor('192.0.2.1')
+  allocator.awaitProbes(new Set())
+  assert.deepEqual(new Set(reconcile()), new Set(['web=192.0.2.2']))
 })

@@ -39,6 +39,8 @@ export class Ledger {
   #pools: readonly Pool[] = []
   /** The pools whose changes `error` holds back, as their objects are now and with nothing in use. */
   heldBack: Readonly<{ later: Ledger; error: string }> | null = null
+  /** The names of the pools whose first free addresses are being probed. Nothing is chosen from them meanwhile. */
+  probingPools: ReadonlySet<string> = new Set()
   #index = new PoolIndex([])
   #rooms: ReadonlyMap<string, Rooms> = new Map()
   #holdings = new Map<string, Holding>()
@@ -93,8 +95,8 @@ export class Ledger {
   #mark(address: string): readonly string[] {
     const placed = this.#placed([address])
     const taken = this.#taken.get(address)
-    // A promise counts more than the answer of a stranger.
-    const promised = taken && taken.by !== 'stranger' ? undefined : this.promises.at(address)
+    // A reserved or kept address stays so, whatever a hint says.
+    const promised = taken && taken.by !== 'hint' ? undefined : this.promises.at(address)
     for (const { room, bits } of placed)
       room.mark(bits, promised ? { ...promised, ip: { family: room.family, bits } } : taken)
     return placed.map(({ pool }) => pool)
@@ -145,6 +147,11 @@ export class Ledger {
   /** The addresses of the pool that nothing has, in the order in which they are given. Read only as many as needed. */
   freeIn(pool: string, family: Family): Generator<Ip> {
     return this.#roomsOf(pool)[family].free()
+  }
+
+  /** The first address of the pool that no Service uses or has a claim to. Addresses with a hint come last. */
+  findUnclaimed(pool: string, family: Family): Ip | null {
+    return this.#roomsOf(pool)[family].findUnclaimed()
   }
 
   /** An address of the pool that others share under the same key, whether or not on these terms; null: there is none. */

@@ -13,6 +13,31 @@ import { isServedBy, sentenceAbout } from './taken.ts'
 
 /** Those of its last addresses that the Service can have; null: none. */
 export function recalled(ledger: Ledger, request: Request): Bid | null {
+  const bid = findLastAddresses(ledger, request)
+  const ips = bid?.ips.filter((ip) => !isAvoided(ledger, request, ip)) ?? []
+  return bid && ips.length > 0 ? { ...bid, ips } : null
+}
+
+/**
+ * The same, with a new address for a family that the Service lacks then; null: that is not enough for the Service. A last
+ * address with a hint is replaced from its own pool, so that the hint does not decide which pool the Service gets.
+ */
+export function recall(ledger: Ledger, request: Request): Bid | null {
+  const { service, stack, terms } = request
+  const bid = findLastAddresses(ledger, request)
+  if (!bid || stack === null) return null
+  const families = familiesOf(stack)
+  const ips = families.flatMap((family) => {
+    const last = bid.ips.find((ip) => ip.family === family)
+    if (!last) return ledger.firstUsable(bid.pool, family, terms) ?? []
+    const [free = last] = isAvoided(ledger, request, last) ? ledger.freeIn(bid.pool, family) : []
+    return free
+  })
+  return ips.length === families.length || service.ipFamilyPolicy === 'PreferDualStack' ? { ...bid, ips } : null
+}
+
+/** The last addresses that the Service could have again if there were no hints; null: none. */
+function findLastAddresses(ledger: Ledger, request: Request): Bid | null {
   const bids = lastOf(ledger, request).flatMap((ip) => {
     const found = again(ledger, request, ip)
     return found.ok ? found.bid : []
@@ -21,16 +46,10 @@ export function recalled(ledger: Ledger, request: Request): Bid | null {
   return first ? { ...first, ips: bids.flatMap(({ pool, ips }) => (pool === first.pool ? ips : [])) } : null
 }
 
-/** The same, with a new address for a family that the Service lacks then; null: that is not enough for the Service. */
-export function recall(ledger: Ledger, request: Request): Bid | null {
-  const { service, stack, terms } = request
-  const bid = recalled(ledger, request)
-  if (!bid || stack === null) return null
-  const families = familiesOf(stack)
-  const ips = families.flatMap((family) => {
-    return bid.ips.find((ip) => ip.family === family) ?? ledger.firstUsable(bid.pool, family, terms) ?? []
-  })
-  return ips.length === families.length || service.ipFamilyPolicy === 'PreferDualStack' ? { ...bid, ips } : null
+/** A hint is no proof, so it takes away neither a kept address nor one that the Service would share with another. */
+function isAvoided(ledger: Ledger, { service }: Request, ip: Ip): boolean {
+  const isKept = ledger.promises.noteOf(service.key)?.state === 'Kept'
+  return ledger.takenAt(ip)?.by === 'hint' && !isKept && !ledger.isLeased(formatIp(ip))
 }
 
 /** The warning for a Service that gets `ips`, if another address was kept for it. */
@@ -49,12 +68,11 @@ function lastOf(ledger: Ledger, { service, wanted, stack }: Request): readonly I
   return ipsOf(note).filter(({ family }) => familiesOf(stack).includes(family))
 }
 
-/** The answer of a stranger is no proof, and so does not take a kept address away. */
 function again(ledger: Ledger, request: Request, ip: Ip): Found {
   const { service, terms } = request
   const isKept = ledger.promises.noteOf(service.key)?.state === 'Kept'
   const taken = ledger.takenAt(ip)
-  if (taken && !isServedBy(taken, service) && !(isKept && taken.by === 'stranger'))
+  if (taken && !isServedBy(taken, service) && taken.by !== 'hint')
     return no({ code: 'addressInUse', message: sentenceAbout(taken) })
   // Unless the address is kept for it, the Service has no more right to it than any other.
   const promised = isKept ? undefined : ledger.promises.at(formatIp(ip))

@@ -97,9 +97,10 @@ export class Reservations {
     for (const name of this.#open) {
       const reservation = this.#ledger.promises.reservation(name)
       if (!reservation || !this.#ledger.pool(reservation.pool)) continue
+      if (this.#ledger.probingPools.has(reservation.pool)) continue
       const held = this.#heldByBinder(reservation)
       const addresses = (['ipv4', 'ipv6'] as const).flatMap((family) => {
-        const [free] = this.#ledger.freeIn(reservation.pool, family)
+        const free = this.#ledger.findUnclaimed(reservation.pool, family)
         return held.find((address) => address.includes(':') === (family === 'ipv6')) ?? (free ? formatIp(free) : [])
       })
       if (addresses.length > 0) this.set(name, { ...reservation, addresses })

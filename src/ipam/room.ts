@@ -14,7 +14,7 @@ type Left = Readonly<{ position: bigint; ports: readonly string[]; isLast: boole
 /** Why an address is not simply free. */
 export type Mark = Taken | (Promised & Pick<Taken, 'ip'>)
 
-/** An order of kept addresses: by time, then by position. */
+/** Kept addresses are ordered by time and hinted ones by the strength of the hint, and both then by position. */
 const POSITION_BITS = 130n
 
 /** One family of one pool: which Services use which address, and which address comes next. */
@@ -28,8 +28,8 @@ export class Room {
   readonly #reserved = new Set<bigint>()
   /** Addresses that something else than a Service has (taken.ts), or that are promised. They are never in `#free`. */
   readonly #taken = new Map<bigint, Mark>()
-  /** The positions of those without a user that a stranger has. */
-  #lastChoices: Positions = null
+  /** Those without a user that a hint says are in use, weak hints first (`#rankOf`). */
+  #hinted: Positions = null
   /** Those without a user that are kept, oldest first (`#rankOf`). */
   #kept: Positions = null
   /** The positions of the others without a user. */
@@ -67,15 +67,20 @@ export class Room {
 
   /**
    * The first address in the order of the pool that is free, or in use by Services that share it on these terms. If there
-   * is none, the one that is kept longest, and then the first that a stranger has.
+   * is none, the first with a hint, and only then the one that is kept longest: a forged hint must not cost a kept address.
    */
   firstUsable(terms: Terms): Ip | null {
     const free = this.#free.firstFree()
     const shared = this.#shared.get(terms.key)?.firstWithout(terms.ports) ?? null
     const isOpen = shared !== null && this.#isShareable(this.#free.addressAt(shared))
-    const kept = first(this.#kept)?.key
-    const last = kept === undefined ? first(this.#lastChoices)?.key : BigInt.asUintN(Number(POSITION_BITS), kept)
+    const last = findFirstPosition(this.#hinted) ?? findFirstPosition(this.#kept)
     const position = isOpen && (free === null || shared < free) ? shared : (free ?? last)
+    return position === undefined ? null : { family: this.family, bits: this.#free.addressAt(position) }
+  }
+
+  /** The first address that no Service uses or has a claim to, even if a hint says that it is in use; null: there is none. */
+  findUnclaimed(): Ip | null {
+    const position = this.#free.firstFree() ?? findFirstPosition(this.#hinted)
     return position === undefined ? null : { family: this.family, bits: this.#free.addressAt(position) }
   }
 
@@ -87,7 +92,7 @@ export class Room {
   /** The Services of a name server share its address for TCP and UDP. */
   #isShareable(bits: bigint): boolean {
     const by = this.#taken.get(bits)?.by
-    return !this.#reserved.has(bits) && (by === undefined || by === 'stranger' || by === 'nameServer')
+    return !this.#reserved.has(bits) && (by === undefined || by === 'hint' || by === 'nameServer')
   }
 
   /** Sets who else has the address; undefined: nobody. A Service that uses it keeps it. */
@@ -162,7 +167,7 @@ export class Room {
     const position = this.#free.positionOf(bits)
     const by = this.#taken.get(bits)?.by
     if (by === undefined) this.#free.take(position)
-    else if (by === 'stranger') this.#lastChoices = remove(this.#lastChoices, position)
+    else if (by === 'hint') this.#hinted = remove(this.#hinted, this.#rankOf(bits))
     else if (by === 'kept') this.#kept = remove(this.#kept, this.#rankOf(bits))
     else this.#withheld = remove(this.#withheld, position)
     this.#assigned++
@@ -172,7 +177,7 @@ export class Room {
     const position = this.#free.positionOf(bits)
     const by = this.#taken.get(bits)?.by
     if (by === undefined) this.#free.giveBack(position)
-    else if (by === 'stranger') this.#lastChoices = insert(this.#lastChoices, position, null)
+    else if (by === 'hint') this.#hinted = insert(this.#hinted, this.#rankOf(bits), null)
     else if (by === 'kept') this.#kept = insert(this.#kept, this.#rankOf(bits), null)
     else this.#withheld = insert(this.#withheld, position, null)
     this.#assigned--
@@ -180,7 +185,8 @@ export class Room {
 
   #rankOf(bits: bigint): bigint {
     const mark = this.#taken.get(bits)
-    return (BigInt(mark?.by === 'kept' ? Math.floor(mark.sinceMs) : 0) << POSITION_BITS) | this.#free.positionOf(bits)
+    const rank = mark?.by === 'kept' ? Math.floor(mark.sinceMs) : Number(mark?.by === 'hint' && !mark.isWeak)
+    return (BigInt(rank) << POSITION_BITS) | this.#free.positionOf(bits)
   }
 
   #vacate(key: string, { position, ports, isLast }: Left): void {
@@ -197,6 +203,12 @@ export class Room {
     }
     return shared
   }
+}
+
+/** The position of the first address in a tree that is keyed by rank. */
+function findFirstPosition(ranked: Positions): bigint | undefined {
+  const entry = first(ranked)
+  return entry ? BigInt.asUintN(Number(POSITION_BITS), entry.key) : undefined
 }
 
 /** Equal for all Services with the same sharing key; never the `key` of terms. */

@@ -14,7 +14,9 @@ const NETWORKS = [
   { prefix: '192.0.2.8/31' },
   { prefix: '2001:db8::/64', gateways: ['2001:db8::1'] },
 ]
-const TAKEN = takenAddresses([NODE], NETWORKS, [{ address: '192.0.2.4', mac: '02:00:00:00:00:04' }])
+const TAKEN = takenAddresses({ nodes: new Map([['n', NODE]]), peers: [] }, NETWORKS, {
+  answers: [{ address: '192.0.2.4', mac: '02:00:00:00:00:04' }],
+})
 const WHOLE = pool('a', '192.0.2.0/29')
 const some = (count: number) => Array.from({ length: count }, (_, at) => service(`s${at}`))
 const having = (address: string) => service('s', holds(address))
@@ -52,10 +54,10 @@ const CASES: readonly (readonly [string, readonly Pool[], readonly Service[], re
   ['outside the networks of the nodes, .0 is the first', [pool('a', '198.51.100.0/24')], some(1), ['198.51.100.0']],
   ['a /31 has no first and last address', [pool('a', '192.0.2.8/31')], some(2), ['192.0.2.8', '192.0.2.9']],
   [
-    "another pool comes before a stranger's address",
+    'an answer to a probe does not move a Service to another pool',
     [pool('a', '192.0.2.4/32'), pool('b', '198.51.100.7/32')],
     some(2),
-    ['198.51.100.7', '192.0.2.4 with a warning'],
+    ['192.0.2.4 with a warning', '198.51.100.7'],
   ],
   [
     'who asks for the gateway gets it',

@@ -6,17 +6,42 @@
  *  of a Node, or a gateway of the nodes           only if it asks for it            keeps it, with an error
  *  the first or last of a network of the nodes    only if it asks for it            keeps it, with an error
  *  of a name server of the nodes                  only if it asks for it            the same, unless it has port 53
- *  of a stranger, who answered a question         if no other address is free       keeps it
+ *  of a BGPPeer                                   only if it asks for it            the same, unless it has the peer's port
+ *  on an interface of a node, or answers a probe  last of the free ones of its pool keeps it
+ *
+ * The last row is a hint: any host on the link can forge an answer, and one speaker reports it. A hint therefore only
+ * reorders the free addresses of one pool. It never decides which pool a Service gets, and never costs a retained address.
  */
 import { formatIp, type Ip, parseIp, WIDTH } from '../lib/ip.ts'
 import { parseCidr, rangeOf } from '../lib/prefix.ts'
-import type { KnownNetwork, Stranger } from '../model/network.ts'
+import type { InterfaceAddress, KnownNetwork, Stranger } from '../model/network.ts'
 import type { Node } from '../model/node.ts'
+import type { Peer } from '../model/peer.ts'
 import type { Service } from '../model/service.ts'
 import { addressesOf } from './address-lists.ts'
 
 /** `what` continues a sentence: "192.0.2.1 is". */
-export type Taken = Readonly<{ ip: Ip; by: 'node' | 'gateway' | 'nameServer' | 'network' | 'stranger'; what: string }>
+export type Taken = Readonly<{
+  ip: Ip
+  by: 'node' | 'gateway' | 'nameServer' | 'bgpPeer' | 'network' | 'hint'
+  what: string
+  /** A Service with this port may itself be the name server or the BGP peer, and then has the address rightly. */
+  port?: number
+  /** The hint comes from a host that answers for many addresses, as a router with proxy ARP does for unused ones. */
+  isWeak?: boolean
+}>
+
+/** The parts of a `Model` that name addresses of other machines. */
+export type ConfiguredHosts = Readonly<{
+  nodes: ReadonlyMap<string, Pick<Node, 'name' | 'addresses'>>
+  peers: readonly Pick<Peer, 'name' | 'address' | 'port'>[]
+}>
+
+/** What speakers have observed: answers to their probes, and the addresses on the interfaces of each node, by its name. */
+export type InUseHints = Readonly<{
+  answers?: readonly Stranger[]
+  interfaces?: Iterable<readonly [node: string, addresses: readonly InterfaceAddress[]]>
+}>
 
 /** By the canonical text of the address. */
 export type TakenAddresses = ReadonlyMap<string, Taken>
@@ -25,27 +50,45 @@ export type TakenAddresses = ReadonlyMap<string, Taken>
 export const ADDRESS_TAKEN = 'addressTaken'
 
 const DNS_PORT = 53
+/** A MAC address that answers for this many free addresses may be a router with proxy ARP. */
+const MIN_PROXY_ANSWERS = 4
 
 /** If several have one address, the row that is first in the table counts. */
 export function takenAddresses(
-  nodes: Iterable<Pick<Node, 'name' | 'addresses'>>,
+  configured: ConfiguredHosts | null,
   networks: readonly KnownNetwork[] = [],
-  strangers: readonly Stranger[] = [],
+  { answers = [], interfaces = [] }: InUseHints = {},
 ): TakenAddresses {
   const taken = new Map<string, Taken>()
-  const add = (ip: Ip | undefined, by: Taken['by'], what: string) => {
-    if (ip && !taken.has(formatIp(ip))) taken.set(formatIp(ip), { ip, by, what })
+  const add = (ip: Ip | null | undefined, user: Omit<Taken, 'ip'>) => {
+    if (ip && !taken.has(formatIp(ip))) taken.set(formatIp(ip), { ip, ...user })
   }
-  for (const { name, addresses } of nodes) for (const ip of addresses) add(ip, 'node', `the address of Node ${name}`)
+  for (const { name, addresses } of configured?.nodes.values() ?? [])
+    for (const ip of addresses) add(ip, { by: 'node', what: `the address of Node ${name}` })
   for (const { prefix, nodeAddresses = [], gateways = [], nameServers = [] } of networks) {
-    for (const text of nodeAddresses) add(parseIp(text), 'node', 'the address of a node')
-    for (const text of gateways) add(parseIp(text), 'gateway', 'a gateway of the nodes')
+    for (const text of nodeAddresses) add(parseIp(text), { by: 'node', what: 'the address of a node' })
+    for (const text of gateways) add(parseIp(text), { by: 'gateway', what: 'a gateway of the nodes' })
     const [first, last] = endsOf(prefix)
-    add(first, 'network', `the first address of the network ${prefix}`)
-    add(last, 'network', `the last address of the network ${prefix}`)
-    for (const text of nameServers) add(parseIp(text), 'nameServer', 'a name server of the nodes')
+    add(first, { by: 'network', what: `the first address of the network ${prefix}` })
+    add(last, { by: 'network', what: `the last address of the network ${prefix}` })
+    for (const text of nameServers)
+      add(parseIp(text), { by: 'nameServer', what: 'a name server of the nodes', port: DNS_PORT })
   }
-  for (const { address, mac } of strangers) add(parseIp(address), 'stranger', `in use by the machine ${mac}`)
+  for (const { name, address, port } of configured?.peers ?? [])
+    add(address, { by: 'bgpPeer', what: `the address of BGPPeer ${name}`, port })
+  for (const [node, addresses] of interfaces)
+    for (const one of addresses)
+      add(parseIp(one.address), { by: 'hint', what: `in use on interface ${one.interface} of Node ${node}` })
+  for (const [mac, answered] of Map.groupBy(answers, (answer) => answer.mac)) {
+    const isWeak = new Set(answered.map(({ address }) => address)).size >= MIN_PROXY_ANSWERS
+    for (const { address, node } of answered) {
+      const host = node && configured?.nodes.has(node) ? `Node ${node} (${mac})` : `the machine ${mac}`
+      const what = isWeak
+        ? `one of many addresses for which ${host} answers, perhaps by proxy ARP`
+        : `in use by ${host}`
+      add(parseIp(address), { by: 'hint', what, isWeak })
+    }
+  }
   return taken
 }
 
@@ -57,26 +100,26 @@ function endsOf(prefix: string): readonly Ip[] {
   return [first, last].map((bits) => ({ family, bits }))
 }
 
-/** Whether the Service is the name server of the nodes itself, as a Pi-hole often is. */
-export function isServedBy({ by }: Taken, { ports }: Pick<Service, 'ports'>): boolean {
-  return by === 'nameServer' && ports.some(({ port }) => port === DNS_PORT)
+/** Whether the Service is itself the name server of the nodes, as a Pi-hole often is, or the BGP peer. */
+export function isServedBy(taken: Taken, { ports }: Pick<Service, 'ports'>): boolean {
+  return ports.some(({ port }) => port === taken.port)
 }
 
-/** The first address that the Service has and should give up. A stranger's answer is no proof of that. */
+/** The first address that the Service has and should give up. A hint is no proof of that. */
 export function wronglyHeld(service: Service, taken: TakenAddresses): Taken | undefined {
   return addressesOf(service)
     .map((address) => taken.get(address))
-    .find((one) => one && one.by !== 'stranger' && !isServedBy(one, service))
+    .find((one) => one && one.by !== 'hint' && !isServedBy(one, service))
 }
 
-/** The addresses that no pool should contain: not those of strangers, and not those that a Service has rightly. */
+/** The addresses that no pool should contain: not those with only a hint, and not those that a Service has rightly. */
 export function unfitForPools(taken: TakenAddresses, services: Iterable<Service>): readonly Taken[] {
   const served = new Set<Taken>()
   for (const service of services) {
     for (const one of addressesOf(service).map((address) => taken.get(address)))
       if (one && isServedBy(one, service)) served.add(one)
   }
-  return [...taken.values()].filter((one) => one.by !== 'stranger' && !served.has(one))
+  return [...taken.values()].filter((one) => one.by !== 'hint' && !served.has(one))
 }
 
 /** `192.0.2.1 is a gateway of the nodes`. */

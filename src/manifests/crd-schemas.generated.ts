@@ -667,6 +667,20 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
           "errorSummary": {
            "type": "string"
           },
+          "interfaceAddresses": {
+           "type": "array",
+           "items": {
+            "type": "object",
+            "properties": {
+             "address": {
+              "type": "string"
+             },
+             "interface": {
+              "type": "string"
+             }
+            }
+           }
+          },
           "networks": {
            "type": "array",
            "items": {
@@ -701,6 +715,18 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
            "format": "int64",
            "minimum": 0
           },
+          "probedNetworks": {
+           "type": "array",
+           "items": {
+            "type": "string"
+           }
+          },
+          "probedPools": {
+           "type": "array",
+           "items": {
+            "type": "string"
+           }
+          },
           "result": {
            "type": "string",
            "enum": [
@@ -718,6 +744,9 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
               "type": "string"
              },
              "mac": {
+              "type": "string"
+             },
+             "node": {
               "type": "string"
              }
             }

@@ -258,6 +258,13 @@ export type ConfigurationStateStatus = Readonly<{
   }>[]
   /** What is wrong, one line for each failing condition. */
   errorSummary?: string
+  /** Addresses on the interfaces of the node that its Node does not list, such as a virtual IP of the API server. A Service gets one only if no other address of its pool is free. */
+  interfaceAddresses?: readonly Readonly<{
+    /** The IP address. */
+    address?: string
+    /** The name of the interface that has it. */
+    interface?: string
+  }>[]
   /** Networks of the node, if its speaker is the first by name in them. No Service gets the first or the last address of such a network, or an address that is listed here, unless it asks for it. */
   networks?: readonly Readonly<{
     /** The default gateways of the node in this network. */
@@ -271,14 +278,20 @@ export type ConfigurationStateStatus = Readonly<{
   }>[]
   /** The number of open TCP connections to Service addresses that entered the cluster at this node, and break if it goes down. Set only while the node is drained and forwards connections, and updated every 5 seconds. */
   openConnections?: number
+  /** Networks in which this speaker probes the first free addresses of each new Layer 2 pool. The controller waits for the result, for less than a second. */
+  probedNetworks?: readonly string[]
+  /** The latest pools whose first free addresses this speaker has probed, each with a hash of its ranges. */
+  probedPools?: readonly string[]
   /** Valid, Invalid, or Unknown before the first look at the configuration. */
   result?: 'Valid' | 'Invalid' | 'Unknown'
-  /** Free addresses of pools for which another machine answers. A Service gets them last. */
+  /** Free addresses of pools that answered a probe. A Service gets one only if no other address of its pool is free. */
   strangers?: readonly Readonly<{
     /** The IP address. */
     address?: string
     /** The MAC address that answers for it. */
     mac?: string
+    /** The Node that has this MAC address, if one is known. */
+    node?: string
   }>[]
 }>
 

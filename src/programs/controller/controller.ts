@@ -32,6 +32,7 @@ import { type SpeakerWords, unlessHeldBack } from './diagnose.ts'
 import type { Keeper } from './keeper.ts'
 import { KnownNetworks } from './known-networks.ts'
 import { type PacedStatus, peerStatuses } from './paced-statuses.ts'
+import { ProbeWaiter } from './probe-waiter.ts'
 import type { RivalsOptions } from './rivals.ts'
 import { Services } from './services.ts'
 import { SpeakerLists } from './speaker-lists.ts'
@@ -113,6 +114,8 @@ export class Controller {
   #inbox: ObjectEvent[] = []
   /** Null while another controller leads. */
   #term: Term | null = null
+  /** Exists as long as the term. */
+  #probeWaiter: ProbeWaiter | null = null
   /** Whether the next turn starts a term, after it has processed all events of the source. */
   #isDue: boolean
   /** Resolved when all objects have been read, and the last valid versions of those with an error. */
@@ -179,6 +182,8 @@ export class Controller {
     this.#announced?.stopLeading()
     this.#term?.drop()
     this.#term = null
+    this.#probeWaiter?.close()
+    this.#probeWaiter = null
     this.#services.dropWrites()
     this.#statuses.dropWrites()
   }
@@ -207,7 +212,7 @@ export class Controller {
       promises: this.#promises,
       allocations: this.#allocations,
       dark: () => this.#dark.all(),
-      taken: () => this.#networks.taken(this.#configuration.model?.nodes),
+      taken: () => this.#networks.taken(this.#configuration.model),
     }
   }
 
@@ -227,6 +232,7 @@ export class Controller {
     await this.#loop.idle()
     this.#loop.close()
     this.#networks.close()
+    this.#probeWaiter?.close()
     this.#announced?.stopLeading()
     await this.#term?.close()
   }
@@ -259,7 +265,7 @@ export class Controller {
     const { model } = this.#configuration
     if (!this.#term) return
     this.#options.keeper?.keep(this.#configuration.valid)
-    this.#term.avoid(this.#networks.taken(model?.nodes))
+    this.#term.avoid(this.#networks.taken(model), this.#probeWaiter?.update(model) ?? new Set())
     if (model)
       this.#term.configure(model, model.heldPools.length === 0 ? '' : obstacleTo('pools', this.#configuration.problems))
     yield* model ? this.#term.work() : this.#term.postpone(this.#configuration.obstacle(null, ['pools']) ?? '')
@@ -302,6 +308,11 @@ export class Controller {
 
   #begin(): void {
     this.#isDue = false
+    this.#probeWaiter = new ProbeWaiter({
+      clock: this.#options.clock,
+      listProbeProgress: () => this.#networks.listProbeProgress(),
+      onTimeout: () => this.#loop.poke(),
+    })
     this.#term = new Term({
       ...this.#options,
       services: this.#services,

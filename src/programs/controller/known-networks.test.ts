@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../test/sim/clock.ts'
-import { KnownNetworks, LINGER_MS, MOST_TELLERS } from './known-networks.ts'
+import { KnownNetworks, LINGER_MS, MAX_TOTAL_INTERFACE_ADDRESSES, MOST_TELLERS } from './known-networks.ts'
 
 function rig() {
   const clock = new SimClock()
@@ -11,7 +11,7 @@ function rig() {
     const metadata = { name, namespace: 'ours', labels: {}, annotations: {} }
     known.take({ type, object: { apiVersion: 'metallb.io/v1beta1', kind: 'ConfigurationState', metadata, status } })
   }
-  return { clock, tell, taken: () => [...known.taken(undefined).keys()] }
+  return { clock, known, tell, taken: () => [...known.taken(null).keys()] }
 }
 
 test('a network outlasts its speaker for a while, and a stranger does not', async () => {
@@ -40,4 +40,34 @@ test('of a speaker in wrong hands, only a few addresses count, and no text', () 
   const networks = [{ prefix: '192.0.2.0/24', gateways, nameServers: ['198.51.100.1', 7] }, { prefix: '; rm' }, null]
   tell('applied', { networks, strangers: [{ address: '192.0.2.99', mac: 'run this' }] })
   assert.deepEqual(taken(), [...gateways.slice(0, 8), '192.0.2.0', '192.0.2.255'])
+})
+
+const withNodes = (...names: readonly string[]) => ({
+  nodes: new Map(names.map((name) => [name, { name, addresses: [] }])),
+  peers: [],
+})
+
+test('KnownNetworks: an interface address counts while its Node exists, and a hostile interface name is not shown', () => {
+  const { known, tell } = rig()
+  const interfaceAddresses = [
+    { address: '192.0.2.100', interface: 'eth0' },
+    { address: '192.0.2.101', interface: 'run this' },
+  ]
+  tell('applied', { interfaceAddresses })
+  assert.deepEqual(
+    Array.from(known.taken(withNodes('a')).values(), ({ what }) => what),
+    ['in use on interface eth0 of Node a', 'in use on interface (unknown) of Node a'],
+  )
+  assert.equal(known.taken(withNodes('b')).size, 0)
+})
+
+test('KnownNetworks: interface addresses are bounded, and do not displace the report about a network', () => {
+  const { known, tell } = rig()
+  const names = Array.from({ length: 2 * MOST_TELLERS }, (_, at) => `n${at}`)
+  for (const [at, name] of names.entries()) {
+    const addresses = Array.from({ length: 50 }, (_, host) => `10.${at >> 8}.${at & 255}.${host}`)
+    tell('applied', { interfaceAddresses: addresses.map((address) => ({ address })) }, `speaker-${name}`)
+  }
+  tell('applied', { networks: [{ prefix: '192.0.2.0/31', gateways: ['192.0.2.1'] }] })
+  assert.equal(known.taken(withNodes(...names)).size, MAX_TOTAL_INTERFACE_ADDRESSES + 1)
 })

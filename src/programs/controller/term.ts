@@ -169,9 +169,10 @@ export class Term {
     log.info('configuration in use', { details: { pools: model.pools.length, services: services.size } })
   }
 
-  /** Sets the addresses that something else than a Service has. */
-  avoid(taken: TakenAddresses): void {
+  /** Sets the addresses that something else than a Service has, and the pools in which more may be found in a moment. */
+  avoid(taken: TakenAddresses, probingPools: ReadonlySet<string>): void {
     this.#allocator.avoid(taken)
+    this.#allocator.awaitProbes(probingPools)
   }
 
   /** Without a configuration, tells the waiting Services what is wrong. */

@@ -64,7 +64,7 @@ export function collectProblems(
     .map((service) => withFleetAddress(service, globalServices))
     .toSorted((a, b) => Number(a.ingress.length === 0) - Number(b.ingress.length === 0) || (a.key < b.key ? -1 : 1))
   const networks = [...options.networks, ...clusterNetworksIn(objects)]
-  const taken = [...takenAddresses(draft.model.nodes.values()).values()]
+  const taken = [...takenAddresses(draft.model).values()]
   const subject: Subject = { draft, objects, services, others, networks, taken, unusable }
   const warnings = RULES.flatMap((rule) => [...rule(subject)])
   const ofConfiguration = draft.problems.filter((problem) => !isFollowOn(problem, subject))

@@ -88,7 +88,7 @@ export class Assigner {
     this.#allocator.notes.advance(++this.#nowMs)
     this.#enter(there.values(), cluster)
     this.#promise(cluster)
-    this.#allocator.avoid(takenAddresses(model?.nodes.values() ?? [], this.#networks))
+    this.#allocator.avoid(takenAddresses(model, this.#networks))
     if (model) this.#allocator.configure(model, obstacle)
     for (const decision of model ? this.#allocator.work() : this.#allocator.postpone(obstacle)) {
       if (!decision) continue

@@ -6,7 +6,8 @@ import { linkStep } from '../../../advice/link-answers.ts'
 import { canAnnounce, intentionsOf, withoutCommand } from '../../../advice/row-findings.ts'
 import { fillText, nextText, type ServiceRow, type SessionRow } from '../../../advice/status-document.ts'
 import { addressesOf } from '../../../ipam/address-lists.ts'
-import { parseIp } from '../../../lib/ip.ts'
+import { sentenceAbout, type Taken } from '../../../ipam/taken.ts'
+import { compareIp, formatIp, parseIp } from '../../../lib/ip.ts'
 import type { Node } from '../../../model/node.ts'
 import type { Peer } from '../../../model/peer.ts'
 import type { Pool } from '../../../model/pool.ts'
@@ -17,6 +18,7 @@ import type { Explanation, Sources } from './explain.ts'
 const QUIET = { concerns: [], code: null, since: null, history: [], remedy: null } as const
 /** Services that a list names one by one. */
 const MOST_SERVICES = 10
+const MAX_LISTED_ADDRESSES = 32
 
 /** `ip` in canonical text. */
 export function explainAddress(ip: string, { view, status, heard }: Sources): Explanation {
@@ -48,7 +50,7 @@ export function explainAddress(ip: string, { view, status, heard }: Sources): Ex
   }
 }
 
-/** How full it is, who announces it, and which Services wait for it. */
+/** How full it is, who announces it, who else uses its addresses, and which Services wait for it. */
 export function explainPool(pool: Pool, { view, status }: Sources): Explanation {
   const { ipv4, ipv6, next = [] } = status.pools.find(({ name }) => name === pool.name) ?? {}
   const { model } = view.configuration
@@ -73,16 +75,36 @@ export function explainPool(pool: Pool, { view, status }: Sources): Explanation 
   })
   const nobody: Fact = { holds: false, about: '', text: 'no L2Advertisement or BGPAdvertisement selects this pool' }
   if (pool.blocks.length === 0 && pool.partners) return replaced(pool.partners, 'addresses')
+  const inUse = [...view.taken().values()]
+    .filter(({ ip, by }) => by !== 'network' && model?.poolIndex.find(ip) === pool)
+    .toSorted((a, b) => Number(a.isWeak ?? false) - Number(b.isWeak ?? false) || compareIp(a.ip, b.ip))
+  const clauses = [
+    fills.join(', '),
+    pool.autoAssign ? '' : 'only Services that name the pool get its addresses',
+    inUse[0] ? `${sentenceAbout(inUse[0])}${inUse.length > 1 ? ` (and ${inUse.length - 1} more, see below)` : ''}` : '',
+    nextText({ next }),
+  ]
   return {
     ...QUIET,
-    answer: `${fills.join(', ')}${pool.autoAssign ? '' : '; only Services that name the pool get its addresses'}${next.length > 0 ? `; ${nextText({ next })}` : ''}`,
+    answer: clauses.filter(Boolean).join('; '),
     concerns: [`IPAddressPool ${pool.name}`, ...waiting.map(({ service }) => `Service ${service}`)],
     network: { pool: pool.name },
     steps: [
       { title: 'Announced', facts: announced.length === 0 ? [nobody] : announced },
       { title: 'Services', facts: serviceFacts([...waiting, ...own], foreign) },
+      ...(inUse.length === 0 ? [] : [{ title: 'Used by others', facts: describeInUse(inUse) }]),
     ],
   }
+}
+
+/** Says who has each address, and when a Service would get it. */
+function describeInUse(inUse: readonly Taken[]): readonly Fact[] {
+  const facts = inUse.slice(0, MAX_LISTED_ADDRESSES).map(({ ip, by, what }): Fact => {
+    const rule = by === 'hint' ? 'allocated only if no other address of the pool is free' : 'allocated only on request'
+    return { holds: null, about: formatIp(ip), text: `${what}; ${rule}` }
+  })
+  const left = inUse.length - facts.length
+  return left > 0 ? [...facts, { holds: null, about: '', text: `and ${left} more` }] : facts
 }
 
 /** Its sessions, as the speakers report them. */

@@ -5,38 +5,74 @@ import { holds, service } from '../../../../test/ipam/objects.ts'
 import { bgp, l2, NAMESPACE, pool } from '../../../../test/model/objects.ts'
 import { ETH0 } from '../../../../test/scenarios/peering-world.ts'
 import { SimClock } from '../../../../test/sim/clock.ts'
+import { sleep } from '../../../lib/clock.ts'
+import type { KubeObject } from '../../../lib/object.ts'
 import { draftModel } from '../../../model/load.ts'
-import { MOST_STRANGERS, type Stranger } from '../../../model/network.ts'
+import { EMPTY_SURROUNDING, MOST_STRANGERS } from '../../../model/network.ts'
 import type { Known } from '../catalog.ts'
-import { Advance, kept } from './advance.ts'
+import { Advance, kept, MAX_ANSWERS_PER_MAC } from './advance.ts'
+import { BURST_WINDOW_MS, MAX_BURST_PROBES, MAX_BURSTS_PER_WINDOW } from './burst-planner.ts'
 
 const LAN = { prefix: '192.0.2.0/24', gateways: ['192.0.2.1'] }
 const MAC = '02:00:00:00:00:99'
+const PROXY_MAC = '02:00:00:00:00:fe'
+const NODE_MAC = '02:00:00:00:00:0b'
 const from = (first: number, count: number) => Array.from({ length: count }, (_, at) => `192.0.2.${first + at}`)
 
-function rig({ ad = l2('all'), networks = [LAN], there = new Set<string>() } = {}) {
+type Setup = Readonly<{
+  objects?: readonly KubeObject[]
+  networks?: readonly Readonly<{ prefix: string }>[]
+  /** The MAC addresses that answer a probe for the address. */
+  answer?(ip: string): readonly string[]
+  canProbe?: boolean
+  /** How long a paced probe takes. */
+  probeMs?: number
+}>
+
+function rig(setup: Setup = {}) {
+  const { networks = [LAN], answer = () => [], canProbe = true, probeMs = 1 } = setup
   const clock = new SimClock()
-  const { model } = draftModel([pool('lan', ['192.0.2.0/24']), ad], { namespace: NAMESPACE })
+  let { model } = draftModel(setup.objects ?? [pool('lan', ['192.0.2.0/24']), l2('all')], { namespace: NAMESPACE })
   const services = new Map<string, Known>()
   const asked: string[] = []
-  const seen = { strangers: [] as readonly Stranger[], isProxy: false }
-  const stations = {
-    linkTo: () => ETH0,
-    strangerAt: (ip: string) => Promise.resolve(asked.push(ip) > 0 && there.has(ip) ? MAC : null),
-    isNoStranger: () => seen.isProxy,
+  const burst: string[] = []
+  const seen = { ...EMPTY_SURROUNDING }
+  const send = async (ip: string, log: string[], delayMs: number) => {
+    log.push(ip)
+    await sleep(clock, delayMs)
+    return answer(ip)
   }
-  const tell = ({ strangers }: Pick<typeof seen, 'strangers'>) => void (seen.strangers = strangers)
-  const advance = new Advance({ model: () => model, services, networks: () => networks, stations, tell, clock })
+  const advance = new Advance({
+    node: 'a',
+    model: () => model,
+    services,
+    networks: () => networks,
+    listInterfaceAddresses: () => [],
+    mayBurst: () => true,
+    stations: {
+      linkTo: () => ETH0,
+      canProbe: () => canProbe,
+      probe: (ip) => send(ip, asked, probeMs),
+      probeAtOnce: (ip) => send(ip, burst, 100),
+      findNode: (mac) => (mac === NODE_MAC ? 'b' : null),
+    },
+    tell: (surrounding) => void Object.assign(seen, surrounding),
+    clock,
+  })
   advance.start()
-  const give = (address: string) => {
-    services.set(address, { service: service('s', holds(address)), uid: '', endpoints: [] })
+  const give = (address: string, ips = [address]) => {
+    services.set(address, { service: service('s', holds(...ips)), uid: '', endpoints: [] })
     advance.planned(address)
+  }
+  const configure = (...objects: readonly KubeObject[]) => {
+    model = draftModel(objects, { namespace: NAMESPACE }).model
+    advance.configured()
   }
   const askedWithin = async (ms: number) => {
     await clock.advance(ms)
     return asked.splice(0)
   }
-  return { give, askedWithin, seen }
+  return { give, configure, askedWithin, burst, seen }
 }
 
 test('the next 8 free addresses are asked for, a further one when one is given, and all again after 5 minutes', async () => {
@@ -45,32 +81,103 @@ test('the next 8 free addresses are asked for, a further one when one is given, 
   give('192.0.2.2')
   assert.deepEqual(await askedWithin(1000), ['192.0.2.10'])
   assert.deepEqual(await askedWithin(290_000), [])
-  assert.deepEqual(await askedWithin(10_000), from(3, 8))
+  assert.deepEqual(await askedWithin(12_000), from(3, 8))
 })
 
-test("a stranger's address is told and is not one of the 8; it is forgotten when the stranger has gone", async () => {
+test('Advance reports an address that answers, does not count it among the 8, and forgets it when the host is gone', async () => {
   const there = new Set(['192.0.2.3'])
-  const { askedWithin, seen } = rig({ there })
-  assert.deepEqual(await askedWithin(1000), from(2, 9))
+  const { askedWithin, seen } = rig({ answer: (ip) => (there.has(ip) ? [MAC] : []) })
+  assert.deepEqual(new Set(await askedWithin(1000)), new Set(from(2, 9)))
   assert.deepEqual(seen.strangers, [{ address: '192.0.2.3', mac: MAC }])
   there.clear()
-  await askedWithin(301_000)
+  await askedWithin(302_000)
   assert.deepEqual(seen.strangers, [])
 })
 
-test('a host that answers for everything gets a bounded list, and none when it is known as a proxy', async () => {
-  const { askedWithin, seen } = rig({ there: new Set(from(0, 256)) })
-  assert.equal((await askedWithin(1000)).length, MOST_STRANGERS + 8)
+test('Advance keeps reporting an address when one reply is lost', async () => {
+  let probes = 0
+  const { askedWithin, seen } = rig({ answer: (ip) => (ip === '192.0.2.3' && ++probes !== 2 ? [MAC] : []) })
+  await askedWithin(1000)
+  assert.deepEqual([probes, seen.strangers.length], [3, 1])
+})
+
+test('Advance reports an address for which a node answers, with the name of the node', async () => {
+  const { askedWithin, seen } = rig({ answer: (ip) => (ip === '192.0.2.2' ? [NODE_MAC] : []) })
+  await askedWithin(1000)
+  assert.deepEqual(seen.strangers, [{ address: '192.0.2.2', mac: NODE_MAC, node: 'b' }])
+})
+
+test("Advance does not report a node's last answer for the address of a deleted Service", async () => {
+  let lateAnswers = 0
+  const { give, askedWithin, seen } = rig({
+    answer: (ip) => (ip === '192.0.2.2' && lateAnswers-- > 0 ? [NODE_MAC] : []),
+  })
+  give('192.0.2.2')
+  await askedWithin(1000)
+  lateAnswers = 1
+  give('192.0.2.2', [])
+  assert.deepEqual(await askedWithin(1000), ['192.0.2.2', '192.0.2.2'])
+  assert.deepEqual(seen.strangers, [])
+})
+
+test('Advance bounds the answers of a proxy, and still reports a host behind them', async () => {
+  const printer = `192.0.2.${MAX_ANSWERS_PER_MAC + 4}`
+  const { askedWithin, seen } = rig({ answer: (ip) => (ip === printer ? [MAC, PROXY_MAC] : [PROXY_MAC]) })
+  await askedWithin(1000)
+  assert.equal(seen.strangers.length, MAX_ANSWERS_PER_MAC + 1)
+  assert.equal(seen.strangers.find(({ address }) => address === printer)?.mac, MAC)
+})
+
+test('Advance bounds the answers of a host that uses a new MAC address for each', async () => {
+  const objects = [pool('lan', ['10.0.0.0/16']), l2('all')]
+  const { askedWithin, seen } = rig({
+    objects,
+    networks: [{ prefix: '10.0.0.0/16' }],
+    answer: (ip) => [`mac of ${ip}`],
+  })
+  assert.equal((await askedWithin(10_000)).length, MOST_STRANGERS + 8)
   assert.equal(seen.strangers.length, MOST_STRANGERS)
-  seen.isProxy = true
-  await askedWithin(61_000)
-  assert.deepEqual(seen.strangers, [])
 })
 
-test('nothing is asked for a pool of BGP alone, or by a speaker that is not the first of the network', async () => {
-  assert.deepEqual(await rig({ ad: bgp('all') }).askedWithin(600_000), [])
-  assert.deepEqual(await rig({ networks: [] }).askedWithin(600_000), [])
+test('Advance probes new pools in one burst, while paced probes are under way, and reports both together', async () => {
+  const old = pool('old', ['192.0.2.10-192.0.2.19'])
+  const answer = (ip: string) => (ip === '192.0.2.200' ? [MAC] : [])
+  const { configure, askedWithin, burst, seen } = rig({ objects: [old, l2('all')], answer, probeMs: 60_000 })
+  await askedWithin(1000)
+  assert.deepEqual(burst.splice(0), from(10, 10))
+  configure(old, pool('x', ['192.0.2.100-192.0.2.199']), pool('y', ['192.0.2.200-192.0.2.250']), l2('all'))
+  await askedWithin(150)
+  assert.deepEqual([seen.probedPools.length, seen.strangers], [1, []])
+  await askedWithin(100)
+  assert.deepEqual(burst.toSorted(), [...from(100, MAX_BURST_PROBES / 2), ...from(200, MAX_BURST_PROBES / 2)])
+  assert.deepEqual([seen.probedPools.length, seen.strangers], [3, [{ address: '192.0.2.200', mac: MAC }]])
 })
+
+test('Advance limits the bursts when a pool changes again and again', async () => {
+  const { configure, askedWithin, burst } = rig()
+  for (let at = 0; at < BURST_WINDOW_MS / 500 - 1; at++) {
+    configure(pool('lan', [`192.0.2.2-192.0.2.${100 + at}`]), l2('all'))
+    await askedWithin(500)
+  }
+  assert.equal(burst.length, MAX_BURSTS_PER_WINDOW * MAX_BURST_PROBES)
+})
+
+const WITHOUT_PROBES = [
+  {
+    name: 'for a pool of BGP alone',
+    setup: { objects: [pool('lan', ['192.0.2.0/24']), bgp('all')] },
+    probedNetworks: [LAN.prefix],
+  },
+  { name: 'if it is not the first speaker of the network', setup: { networks: [] }, probedNetworks: [] },
+  { name: 'if probes are off or have no source address', setup: { canProbe: false }, probedNetworks: [] },
+]
+for (const { name, setup, probedNetworks } of WITHOUT_PROBES) {
+  test(`Advance sends no probe, and reports no pool as probed, ${name}`, async () => {
+    const { askedWithin, burst, seen } = rig(setup)
+    assert.deepEqual([await askedWithin(600_000), burst, seen.probedPools], [[], [], []])
+    assert.deepEqual(seen.probedNetworks, probedNetworks)
+  })
+}
 
 test('the routes of the node are read twice a minute, however often links change', async () => {
   const clock = new SimClock()

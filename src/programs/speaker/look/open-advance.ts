@@ -4,7 +4,8 @@ import { systemClock as clock } from '../../../lib/clock.ts'
 import type { Model } from '../../../model/model.ts'
 import { nodeSettings } from '../../../os/kernel-readings.ts'
 import type { Reported } from '../cluster.ts'
-import { networksToTell } from '../node/own-networks.ts'
+import { listInterfaceAddresses } from '../node/interface-addresses.ts'
+import { isAmongFirstNodes, networksToTell } from '../node/own-networks.ts'
 import { Advance, type AdvanceOptions, kept } from './advance.ts'
 
 /** Connects `Advance` with this machine and the parts of the speaker. It does nothing before its start. */
@@ -17,7 +18,17 @@ export function openAdvance(parts: Reported, tell: AdvanceOptions['tell']): Adva
     const plugged = [...localLinks(links.list(), excludeInterfaces).values()].filter(isPlugged)
     return networksToTell({ node, model, links: plugged, ring: membership?.view() ?? null }, settings)
   }
-  const advance = new Advance({ model: () => configuration.model, services, networks, stations, tell, clock })
+  const advance = new Advance({
+    node,
+    model: () => configuration.model,
+    services,
+    networks,
+    listInterfaceAddresses: (model) => listInterfaceAddresses(node, links.list(), model),
+    mayBurst: (network, model) => membership !== null || isAmongFirstNodes(node, network, model),
+    stations,
+    tell,
+    clock,
+  })
   speaker.observe({ planned: ({ key }) => advance.planned(key), problems: () => advance.configured() })
   links.onChange(() => advance.changed())
   membership?.onChange(() => advance.changed())

@@ -6,7 +6,7 @@ import { ETH0 } from '../../../../test/scenarios/peering-world.ts'
 import { parseCidr } from '../../../lib/prefix.ts'
 import { draftModel } from '../../../model/load.ts'
 import { NodeNetworks } from '../../../plan/networks.ts'
-import { networksToTell } from './own-networks.ts'
+import { isAmongFirstNodes, networksToTell } from './own-networks.ts'
 
 /** All nodes are in 10.9.0.0/24, too, which their Nodes do not say. */
 const ADDRESSES = { a: '10.1.0.11', b: '10.1.0.12', c: '10.2.0.13' }
@@ -47,4 +47,15 @@ test('each network has the addresses that are inside it', () => {
     { prefix: '10.1.0.0/24', nodeAddresses: ['10.1.0.11'], gateways: ['10.1.0.1'], nameServers: ['10.1.0.2'] },
     { prefix: '10.9.0.0/24', nodeAddresses: ['10.9.0.5'] },
   ])
+})
+
+test('isAmongFirstNodes selects three Nodes of the network, or of the cluster if no Node lists the network', () => {
+  const others = ['d', 'e'].map((name, at) =>
+    node(name, {}, { addresses: [{ type: 'InternalIP', address: `10.1.0.2${at}` }] }),
+  )
+  const { model } = draftModel([...NODES, ...others], { namespace: NAMESPACE })
+  const select = (prefix: string, names: readonly string[]) =>
+    names.filter((name) => isAmongFirstNodes(name, parseCidr(prefix) ?? assert.fail(), model))
+  assert.deepEqual(select('10.1.0.0/24', ['a', 'b', 'd', 'e']), ['a', 'b', 'd'])
+  assert.deepEqual(select('10.9.0.0/24', ['a', 'b', 'c', 'd', 'e']), ['a', 'b', 'c'])
 })

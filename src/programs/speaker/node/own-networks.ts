@@ -47,3 +47,17 @@ export function networksToTell(scene: NetworkScene, readSettings: () => NodeSett
     return knownNetwork(network, (role) => (role === 'nodeAddresses' ? [first] : settings[role]))
   })
 }
+
+/** More than one, because the first Node may run no speaker. */
+const MAX_BURSTING_NODES = 3
+
+/**
+ * Whether the node is one of the first Nodes by name in the network. Without a memberlist every speaker reports its networks,
+ * and only these probe a new pool in a burst, so that the number of probes does not grow with the cluster. In a network that
+ * no Node lists, the first Nodes of the cluster do.
+ */
+export function isAmongFirstNodes(node: string, network: Cidr, { nodes }: Pick<Model, 'nodes'>): boolean {
+  const live = [...nodes.values()].filter(({ isLost }) => !isLost)
+  const inside = live.filter(({ addresses }) => addresses.some((ip) => contains(network, ip)))
+  return (inside.length > 0 ? inside : live).filter(({ name }) => name < node).length < MAX_BURSTING_NODES
+}

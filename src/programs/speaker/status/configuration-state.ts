@@ -9,7 +9,7 @@ import type { Clock } from '../../../lib/clock.ts'
 import type { ObjectEvent, StatusWrite } from '../../../lib/object.ts'
 import type { Problem } from '../../../lib/problem.ts'
 import { type Fields, fieldsOf } from '../../../lib/unchecked.ts'
-import type { Surrounding } from '../../../model/network.ts'
+import { EMPTY_SURROUNDING, type Surrounding } from '../../../model/network.ts'
 import { nextConfigurationState } from '../../daemon/configuration-state.ts'
 import { summaryOf } from '../../daemon/problem-log.ts'
 
@@ -29,7 +29,7 @@ export class ConfigurationState {
   readonly #findings = new Map<string, readonly Finding[]>()
   #drained = ''
   #openConnections: number | null = null
-  #surrounding: Surrounding = { networks: [], strangers: [] }
+  #surrounding: Surrounding = EMPTY_SURROUNDING
   /** The status that the object has, or is about to have. */
   #told: Fields | null = null
   #begun = false
@@ -64,8 +64,10 @@ export class ConfigurationState {
   /** Takes the networks that this speaker tells of, and the strangers in them. */
   surrounded(surrounding: Surrounding): void {
     if (isDeepStrictEqual(surrounding, this.#surrounding)) return
+    // The controller delays allocations from a new pool until it reads that the pool has been probed.
+    const isAwaited = surrounding.probedPools.some((id) => !this.#surrounding.probedPools.includes(id))
     this.#surrounding = surrounding
-    this.#put()
+    this.#put(isAwaited)
   }
 
   /** Takes what is left on the drained node; '' if it is not drained. `kubectl metallb drain` believes only this. */
@@ -86,7 +88,7 @@ export class ConfigurationState {
     this.#put()
   }
 
-  #put(): void {
+  #put(isUrgent = false): void {
     const { clock, namespace, write } = this.#options
     if (!this.#begun || this.#summary === null) return
     const isDrained = this.#drained !== ''
@@ -103,6 +105,9 @@ export class ConfigurationState {
     })
     if (!status) return
     this.#told = status
-    write({ object: { kind: 'ConfigurationState', namespace, name: this.#name }, status, annotations: {} }, isDrained)
+    write(
+      { object: { kind: 'ConfigurationState', namespace, name: this.#name }, status, annotations: {} },
+      isUrgent || isDrained,
+    )
   }
 }

@@ -91,6 +91,20 @@ spec:
                 errorSummary:
                   description: What is wrong, one line for each failing condition.
                   type: string
+                interfaceAddresses:
+                  description: Addresses on the interfaces of the node that its Node does not list, such as a virtual IP of the API
+                    server. A Service gets one only if no other address of its pool is free.
+                  type: array
+                  items:
+                    description: One address.
+                    type: object
+                    properties:
+                      address:
+                        description: The IP address.
+                        type: string
+                      interface:
+                        description: The name of the interface that has it.
+                        type: string
                 networks:
                   description: Networks of the node, if its speaker is the first by name in them. No Service gets the first or the
                     last address of such a network, or an address that is listed here, unless it asks for it.
@@ -123,6 +137,17 @@ spec:
                   type: integer
                   format: int64
                   minimum: 0
+                probedNetworks:
+                  description: Networks in which this speaker probes the first free addresses of each new Layer 2 pool. The controller
+                    waits for the result, for less than a second.
+                  type: array
+                  items:
+                    type: string
+                probedPools:
+                  description: The latest pools whose first free addresses this speaker has probed, each with a hash of its ranges.
+                  type: array
+                  items:
+                    type: string
                 result:
                   description: Valid, Invalid, or Unknown before the first look at the configuration.
                   type: string
@@ -131,7 +156,7 @@ spec:
                     - Invalid
                     - Unknown
                 strangers:
-                  description: Free addresses of pools for which another machine answers. A Service gets them last.
+                  description: Free addresses of pools that answered a probe. A Service gets one only if no other address of its pool is free.
                   type: array
                   items:
                     description: One address.
@@ -142,6 +167,9 @@ spec:
                         type: string
                       mac:
                         description: The MAC address that answers for it.
+                        type: string
+                      node:
+                        description: The Node that has this MAC address, if one is known.
                         type: string
       served: true
       storage: true

@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Lists the addresses of this node that Kubernetes does not know, so that the controller can avoid them. */
+import { compareIp, formatIp, parseIp } from '../../../lib/ip.ts'
+import type { Link } from '../../../lib/net.ts'
+import type { Model } from '../../../model/model.ts'
+import { type InterfaceAddress, MAX_INTERFACE_ADDRESSES } from '../../../model/network.ts'
+
+/**
+ * kube-proxy in IPVS mode and kube-router put the address of every Service on these dummy interfaces, and remove it only
+ * some time after the Service. Such an address says nothing about other users.
+ */
+const SERVICE_PROXY_INTERFACES: ReadonlySet<string> = new Set(['kube-ipvs0', 'kube-dummy-if'])
+
+/**
+ * Returns `status.interfaceAddresses` for `node`, sorted by address. `links` are all interfaces, also those that Layer 2 does
+ * not use: kube-vip in BGP mode puts its address on `lo`. Addresses outside the pools are included, so that the controller
+ * knows them before their pool is created; they are the first to be left out if there are too many.
+ */
+export function listInterfaceAddresses(
+  node: string,
+  links: readonly Link[],
+  { nodes, poolIndex }: Pick<Model, 'nodes' | 'poolIndex'>,
+): readonly InterfaceAddress[] {
+  const seen = new Set(nodes.get(node)?.addresses.map(formatIp))
+  const found = links.flatMap(({ name, addresses }) =>
+    (SERVICE_PROXY_INTERFACES.has(name) ? [] : addresses).flatMap(({ address }) => {
+      const ip = seen.has(address) || isLoopback(address) ? undefined : parseIp(address)
+      seen.add(address)
+      return ip ? { ip, isInPool: poolIndex.find(ip) !== undefined, entry: { address, interface: name } } : []
+    }),
+  )
+  return found
+    .toSorted((a, b) => Number(b.isInPool) - Number(a.isInPool))
+    .slice(0, MAX_INTERFACE_ADDRESSES)
+    .toSorted((a, b) => compareIp(a.ip, b.ip))
+    .map(({ entry }) => entry)
+}
+
+function isLoopback(address: string): boolean {
+  return address.startsWith('127.') || address === '::1'
+}
