@@ -104,7 +104,7 @@ export function clusterReader(place: Place): ClusterReader {
 
 /** As speakers write it. Tenants may write events about their Services, and cannot say anything else in this way. */
 const CONFLICT =
-  /^station [\da-f:]{17} on interface \S{1,15} of node "[\w.-]+" claims the address [\da-f.:]+ as well: give it another address, or take it out of the pool$/
+  /^station [\da-f:]{17} on interface \S{1,15} of node "[\w.-]+" claims the address [\da-f.:]+ as well: take the address out of the pool, and give the Service another one$/
 
 /** The conflicts that lasted until a moment ago, by the events `addressConflict` about Services. */
 export function conflictsIn(events: readonly unknown[], nowMs: number): readonly ConflictRow[] {

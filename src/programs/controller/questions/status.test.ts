@@ -127,7 +127,7 @@ test('the leader’s Pod, by the identity in the Lease', () => {
 })
 
 const claims = (ip: string) =>
-  `station 02:00:00:00:00:01 on interface eth0 of node "n1" claims the address ${ip} as well: give it another address, or take it out of the pool`
+  `station 02:00:00:00:00:01 on interface eth0 of node "n1" claims the address ${ip} as well: take the address out of the pool, and give the Service another one`
 const conflict = (name: string, lastTimestamp: string, message = claims('192.0.2.10')) => ({
   involvedObject: { namespace: 'default', name },
   message,

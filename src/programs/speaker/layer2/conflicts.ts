@@ -118,7 +118,7 @@ export class Conflicts implements ConflictReadings {
     const { node, log } = this.#options
     const holders = [...this.#planned.values()].filter((planned) => addressesOf(planned).includes(ip))
     const services = holders.map(({ key }) => key)
-    const message = `station ${mac} on interface ${link} of node "${node}" claims the address ${ip} as well: give it another address, or take it out of the pool`
+    const message = `station ${mac} on interface ${link} of node "${node}" claims the address ${ip} as well: take the address out of the pool, and give the Service another one`
     log.warn(message, { event: 'addressConflict', ips: [ip], mac, interface: link, services })
     for (const { key, uid } of holders) {
       const [namespace = '', name = ''] = key.split('/')

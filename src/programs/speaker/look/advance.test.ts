@@ -11,7 +11,7 @@ import { draftModel } from '../../../model/load.ts'
 import { EMPTY_SURROUNDING, MOST_STRANGERS } from '../../../model/network.ts'
 import type { Known } from '../catalog.ts'
 import { Advance, kept, MAX_ANSWERS_PER_MAC } from './advance.ts'
-import { BURST_WINDOW_MS, MAX_BURST_PROBES, MAX_BURSTS_PER_WINDOW } from './burst-planner.ts'
+import { BURST_WINDOW_MS, MAX_BURST_PROBES, MAX_PROBES_PER_WINDOW } from './burst-planner.ts'
 
 const LAN = { prefix: '192.0.2.0/24', gateways: ['192.0.2.1'] }
 const MAC = '02:00:00:00:00:99'
@@ -159,7 +159,7 @@ test('Advance limits the bursts when a pool changes again and again', async () =
     configure(pool('lan', [`192.0.2.2-192.0.2.${100 + at}`]), l2('all'))
     await askedWithin(500)
   }
-  assert.equal(burst.length, MAX_BURSTS_PER_WINDOW * MAX_BURST_PROBES)
+  assert.equal(burst.length, MAX_PROBES_PER_WINDOW)
 })
 
 const WITHOUT_PROBES = [

@@ -6,7 +6,7 @@ import type { Pool } from '../../../model/pool.ts'
 /** All new pools and both families share one burst. */
 export const MAX_BURST_PROBES = 32
 /** Bounds the probes when pools are edited in a loop, or a flapping link makes this speaker start over. */
-export const MAX_BURSTS_PER_WINDOW = 4
+export const MAX_PROBES_PER_WINDOW = 8 * MAX_BURST_PROBES
 export const BURST_WINDOW_MS = 10_000
 
 /** `poolIds` are from `identifyPool`; `addresses` are in canonical text. */
@@ -20,7 +20,7 @@ export class BurstPlanner {
   /** The ids of the pools that have not been part of a burst. */
   #newIds: readonly string[] = []
   #probedIds: readonly string[] = []
-  #burstTimesMs: readonly number[] = []
+  #recentBursts: readonly Readonly<{ atMs: number; probes: number }>[] = []
 
   /** The ids of the current pools whose burst has ended, latest first. */
   get probedPools(): readonly string[] {
@@ -42,13 +42,15 @@ export class BurstPlanner {
   plan(nowMs: number, listCandidates: CandidateLister): ProbeBurst | null {
     const poolIds = this.#newIds.slice(0, MAX_BURST_PROBES)
     this.#newIds = []
-    this.#burstTimesMs = this.#burstTimesMs.filter((atMs) => nowMs - atMs < BURST_WINDOW_MS)
-    if (poolIds.length === 0 || this.#burstTimesMs.length >= MAX_BURSTS_PER_WINDOW) return null
-    this.#burstTimesMs = [...this.#burstTimesMs, nowMs]
+    this.#recentBursts = this.#recentBursts.filter(({ atMs }) => nowMs - atMs < BURST_WINDOW_MS)
+    const sent = this.#recentBursts.reduce((sum, { probes }) => sum + probes, 0)
+    if (poolIds.length === 0 || sent + MAX_BURST_PROBES > MAX_PROBES_PER_WINDOW) return null
     const lists = poolIds.flatMap((id) => this.#pools.get(id) ?? []).flatMap(listCandidates)
     // Round robin, so that the first address of every pool comes before the second of any.
     const rounds = Array.from({ length: MAX_BURST_PROBES }, (_, at) => lists.flatMap((list) => list[at] ?? []))
-    return { poolIds, addresses: rounds.flat().slice(0, MAX_BURST_PROBES) }
+    const addresses = rounds.flat().slice(0, MAX_BURST_PROBES)
+    this.#recentBursts = [...this.#recentBursts, { atMs: nowMs, probes: addresses.length }]
+    return { poolIds, addresses }
   }
 
   /** Records that the replies to this burst have been read. */

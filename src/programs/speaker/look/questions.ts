@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Every question that this speaker puts to a link while it runs normally. All speakers take turns, so that a cluster asks
- * at most five times a second. Callers are served in the order of their arrival.
+ * at most five times a second, apart from one burst for a new pool. Callers are served in the order of their arrival.
  */
 import { Asker, type AskerOptions } from '../../../l2/asker.ts'
 import { isPlugged, localLinks, type NamePattern } from '../../../l2/scan.ts'
@@ -30,6 +30,8 @@ export const QUESTIONS_PER_SECOND = 5
  * sent meanwhile.
  */
 const REPLY_TIMEOUT_MS = 900
+/** The same in a burst, for which allocations wait. A host that has the address answers without that delay. */
+const BURST_REPLY_TIMEOUT_MS = 200
 /**
  * To wake the process costs more than a question. So the answers to a routine question are read when the next turn begins,
  * if there are few speakers. With fewer than three, turns are left out: this keeps the cost below 0.1 % of a core.
@@ -98,6 +100,18 @@ export class Questions {
     return answers
   }
 
+  /**
+   * Like `ask`, but sends the probe without waiting for a turn, and waits only briefly for the replies. The caller must bound
+   * the number of such probes (burst-planner.ts).
+   */
+  async probeAtOnce(ip: string, link: Link): Promise<ReadonlySet<string>> {
+    this.#readReplies(link.index) // What has arrived so far is no reply to this probe.
+    const probe = this.#isClosed ? null : this.#transmit(ip, link)
+    if (!probe) return new Set()
+    await sleep(this.#options.clock, BURST_REPLY_TIMEOUT_MS)
+    return this.#finish(probe)
+  }
+
   close(): void {
     this.#isClosed = true
     this.#forgetLinks()
@@ -110,6 +124,10 @@ export class Questions {
     if (!isSpare) await this.#pace.turn()
     if (this.#isClosed) return await new Promise(() => {})
     if (!isSpare) this.#readReplies(link.index) // What has arrived so far is no reply to this probe.
+    return this.#transmit(ip, link)
+  }
+
+  #transmit(ip: string, link: Link): PendingProbe | null {
     if (!this.#askerOn(link)?.ask({ ip, to: null })) return null
     const probe = { ip, linkIndex: link.index, macs: new Set<string>() }
     this.#pending.add(probe)
@@ -122,6 +140,10 @@ export class Questions {
       await this.#pace.turn(ROUTINE_MS)
       this.#spareMs = clock.monotonicMs()
     } else await sleep(clock, REPLY_TIMEOUT_MS)
+    return this.#finish(probe)
+  }
+
+  #finish(probe: PendingProbe): ReadonlySet<string> {
     this.#readReplies(probe.linkIndex)
     this.#pending.delete(probe)
     return probe.macs

@@ -10,7 +10,7 @@ import type { Questions } from './questions.ts'
 
 export type StationsOptions = Readonly<{
   node: string
-  questions: Pick<Questions, 'ask' | 'canProbe' | 'links'>
+  questions: Pick<Questions, 'ask' | 'probeAtOnce' | 'canProbe' | 'links'>
   nodes(): ReadonlyMap<string, Pick<Node, 'name' | 'addresses'>>
   /** By node, the MAC addresses that the live speakers of our ring tell. MetalLB's speakers tell none. */
   told(): ReadonlyMap<string, readonly string[]>
@@ -88,11 +88,18 @@ export class Stations {
   /**
    * Asks once for the address. If an unknown MAC address answers, asks for the addresses of the Nodes, too.
    */
-  async whoHas(
+  async whoHas(ip: string, link: Link, circumstances: Circumstances = {}): Promise<Answerers> {
+    const macs = await this.probe(ip, link, circumstances)
+    const nodes = new Set(macs.flatMap((mac) => this.#nodeOf(mac) ?? []))
+    return { nodes: [...nodes].toSorted(), strangers: macs.filter((mac) => !this.isNoStranger(mac)) }
+  }
+
+  /** Like `whoHas`, but returns every MAC address that answered, sorted: also those of Nodes and of proxies. */
+  async probe(
     ip: string,
     link: Link,
     { isUntold = false, isRoutine = false }: Circumstances = {},
-  ): Promise<Answerers> {
+  ): Promise<readonly string[]> {
     const { questions, clock } = this.#options
     const macs = [...(await questions.ask(ip, link, isRoutine))].toSorted()
     const nowMs = clock.monotonicMs()
@@ -104,10 +111,9 @@ export class Stations {
     const unknown = untold.filter(({ soughtMs }) => nowMs - soughtMs >= KNOWN_MS)
     if (unknown.length > 0) await this.#search(link)
     for (const station of unknown) station.soughtMs = nowMs
-    const nodes = new Set(macs.flatMap((mac) => this.#nodeOf(mac) ?? []))
-    if (isUntold && nodes.size > 0) count()
+    if (isUntold && macs.some((mac) => this.#nodeOf(mac) !== null)) count()
     if (untold.length > 0) this.#countProxies()
-    return { nodes: [...nodes].toSorted(), strangers: macs.filter((mac) => !this.isNoStranger(mac)) }
+    return macs
   }
 
   /** Asks for the address, and twice more while `looksWrong` says so. Resolves with the last answers. */
@@ -120,14 +126,14 @@ export class Stations {
     return heard
   }
 
-  /**
-   * The MAC address of a stranger that has answered for the address three times; null if there is none. Ask for several
-   * addresses at the same time, so that a router with proxy ARP is known before the first result.
-   */
-  async strangerAt(ip: string, link: Link): Promise<string | null> {
-    return (
-      (await this.confirmed(ip, link, { looksWrong: ({ strangers }) => strangers.length > 0 })).strangers[0] ?? null
-    )
+  /** Sends one probe of a burst (`Questions.probeAtOnce`), and returns the MAC addresses that answered, sorted. */
+  async probeAtOnce(ip: string, link: Link): Promise<readonly string[]> {
+    return [...(await this.#options.questions.probeAtOnce(ip, link))].toSorted()
+  }
+
+  /** The name of the Node that is known to have this MAC address; null if there is none. */
+  findNode(mac: string): string | null {
+    return this.#nodeOf(mac)
   }
 
   /** Whether a Node answers for its own address on this link; for one of this family, if it has one. */

@@ -24,7 +24,9 @@ export type RingSight = Readonly<{ port: number; standingOf(node: string): Speak
  */
 export type LookVerdict = 'seen' | 'inside' | 'unchecked' | 'skipped' | AddressFlaw
 
-const BY_KERNEL = 'set strictARP: true for kube-proxy in IPVS mode, or take the address off the interfaces there'
+/** Never advises removing the address from its other user, which may be the virtual IP of the API server. */
+const RENUMBER = 'take the address out of the pool, and give the Service another one'
+const BY_KERNEL = `set strictARP: true if kube-proxy runs in IPVS mode; otherwise the node uses the address itself, so ${RENUMBER}`
 
 /** Judges the answers. `addressDark` only counts if the asker hears the owner's node at all. */
 export function verdictOn(answers: LookAnswers, ring: RingSight): LookVerdict {
@@ -46,7 +48,7 @@ export function verdictOn(answers: LookAnswers, ring: RingSight): LookVerdict {
     const where = `station ${strangers[0]} answers for the address on interface ${link} of ${node}`
     return {
       code: 'addressConflict',
-      sentence: `${where}; give it another address, or take the address out of the pool`,
+      sentence: `${where}; ${RENUMBER}`,
     }
   }
   if (others.length > 0) return 'unchecked'
