@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Addresses that nodes and other hosts use are not allocated: two speakers, a controller and a real API server on real
- * links. in-use.long.test.ts runs this file in network namespaces.
+ * links. ../lab/in-use.long.test.ts runs this file in network namespaces.
  */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
