@@ -1215,6 +1215,21 @@ spec:
               errorSummary:
                 description: What is wrong, one line for each failing condition.
                 type: string
+              interfaceAddresses:
+                description: Addresses on the interfaces of the node that its Node
+                  does not list, such as a virtual IP of the API server. A Service
+                  gets one only if no other address of its pool is free.
+                items:
+                  description: One address.
+                  properties:
+                    address:
+                      description: The IP address.
+                      type: string
+                    interface:
+                      description: The name of the interface that has it.
+                      type: string
+                  type: object
+                type: array
               networks:
                 description: Networks of the node, if its speaker is the first by
                   name in them. No Service gets the first or the last address of such
@@ -1251,6 +1266,19 @@ spec:
                 format: int64
                 minimum: 0
                 type: integer
+              probedNetworks:
+                description: Networks in which this speaker probes the first free
+                  addresses of each new Layer 2 pool. The controller waits for the
+                  result, for less than a second.
+                items:
+                  type: string
+                type: array
+              probedPools:
+                description: The latest pools whose first free addresses this speaker
+                  has probed, each with a hash of its ranges.
+                items:
+                  type: string
+                type: array
               result:
                 description: Valid, Invalid, or Unknown before the first look at the
                   configuration.
@@ -1260,8 +1288,8 @@ spec:
                 - Unknown
                 type: string
               strangers:
-                description: Free addresses of pools for which another machine answers.
-                  A Service gets them last.
+                description: Free addresses of pools that answered a probe. A Service
+                  gets one only if no other address of its pool is free.
                 items:
                   description: One address.
                   properties:
@@ -1270,6 +1298,9 @@ spec:
                       type: string
                     mac:
                       description: The MAC address that answers for it.
+                      type: string
+                    node:
+                      description: The Node that has this MAC address, if one is known.
                       type: string
                   type: object
                 type: array

@@ -1,52 +1,4 @@
 ---
-# Source: metallb/templates/availability.yaml
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: metallb-controller
-  namespace: metallb-system
-  labels:
-    app: metallb
-    app.kubernetes.io/component: controller
-    app.kubernetes.io/instance: metallb
-    app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/name: metallb
-    app.kubernetes.io/version: v0.1.0
-    component: controller
-    helm.sh/chart: metallb-0.1.0
-spec:
-  maxUnavailable: 1
-  unhealthyPodEvictionPolicy: AlwaysAllow
-  selector:
-    matchLabels:
-      app.kubernetes.io/name: metallb
-      app.kubernetes.io/instance: metallb
-      app.kubernetes.io/component: controller
----
-# Source: metallb/templates/availability.yaml
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: metallb-speaker
-  namespace: metallb-system
-  labels:
-    app: metallb
-    app.kubernetes.io/component: speaker
-    app.kubernetes.io/instance: metallb
-    app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/name: metallb
-    app.kubernetes.io/version: v0.1.0
-    component: speaker
-    helm.sh/chart: metallb-0.1.0
-spec:
-  minAvailable: 1 # Kubernetes supports nothing else for the Pods of a DaemonSet
-  unhealthyPodEvictionPolicy: AlwaysAllow
-  selector:
-    matchLabels:
-      app.kubernetes.io/name: metallb
-      app.kubernetes.io/instance: metallb
-      app.kubernetes.io/component: speaker
----
 # Source: metallb/templates/controller.yaml
 # Allocates the addresses of Services. The replica that holds the Lease allocates; all replicas answer webhook calls.
 apiVersion: apps/v1
@@ -1062,6 +1014,7 @@ data:
 ---
 # Source: metallb/templates/test.yaml
 # `helm test`: a Pod of the cluster reaches a controller as the API server does, which often fails in a new network.
+# It waits for the controllers, because `helm template | kubectl apply` starts it together with them.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -1104,14 +1057,24 @@ spec:
         - /usr/lib/metallb/node
         - --eval
         - |
-          const host = process.env.METALLB_WEBHOOK_SERVICE_SERVICE_HOST
-          require('node:https')
-            .get({ host, rejectUnauthorized: false, timeout: 10_000 }, () => process.exit(0))
-            .on('timeout', function () { this.destroy(new Error('no answer within 10 s')) })
-            .on('error', ({ message }) => {
-              console.error(`no controller answers at ${host}:443 (metallb-webhook-service): ${message}`)
+          const host = process.env.METALLB_WEBHOOK_SERVICE_SERVICE_HOST ?? 'metallb-webhook-service.metallb-system.svc'
+          const port = process.env.METALLB_WEBHOOK_SERVICE_SERVICE_PORT ?? 443
+          const limitSeconds = 240 // `helm test` itself gives up after 300 s, without this reason.
+          function connect(onError) {
+            require('node:https')
+              .get({ host, port, rejectUnauthorized: false, timeout: 10_000 }, () => process.exit(0))
+              .on('timeout', function () { this.destroy(new Error('no answer within 10 s')) })
+              .on('error', onError)
+          }
+          connect(function retry({ message }) {
+            const where = `at ${host}:${port} (metallb-webhook-service)`
+            if (performance.now() >= limitSeconds * 1000) {
+              console.error(`no controller answered ${where} within ${limitSeconds} s: ${message}`)
               process.exit(1)
-            })
+            }
+            console.log(`waiting for a controller ${where}: ${message}`)
+            setTimeout(connect, 1000, retry)
+          })
       securityContext:
         allowPrivilegeEscalation: false
         readOnlyRootFilesystem: true

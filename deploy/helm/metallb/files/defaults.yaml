@@ -118,7 +118,8 @@ prometheus.dashboards.labels:
   grafana_dashboard: "1"
 prometheus.dashboards.annotations: {}
 securityContextConstraints.enabled: false
-podDisruptionBudget.enabled: true
+podDisruptionBudget.enabled: false
+tests.enabled: true
 networkpolicies.enabled: false
 networkpolicies.defaultDeny: false
 networkpolicies.apiPort: 6443

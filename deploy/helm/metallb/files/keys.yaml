@@ -143,6 +143,8 @@ securityContextConstraints:
   enabled:
 podDisruptionBudget:
   enabled:
+tests:
+  enabled:
 networkpolicies:
   enabled:
   defaultDeny:
