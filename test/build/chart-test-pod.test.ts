@@ -11,7 +11,7 @@ import { render } from '../../tools/chart.ts'
 /** Runs the Pod's program against a port on which nothing listens, with a clock that `speed` accelerates. */
 function runWithoutController(speed: number) {
   const [container] = listAt(parse(render('', '--show-only', 'templates/test.yaml')), 'spec', 'containers')
-  const program = `performance.now = () => process.uptime() * ${1000 * speed};\n${listAt(container, 'command').at(-1)}`
+  const program = `performance.now = () => process.uptime() * ${1000 * speed};\n${String(listAt(container, 'command').at(-1))}`
   const env = { METALLB_WEBHOOK_SERVICE_SERVICE_HOST: '127.0.0.1', METALLB_WEBHOOK_SERVICE_SERVICE_PORT: '1' }
   return spawn(process.execPath, ['--eval', program], { env, stdio: ['ignore', 'pipe', 'pipe'] })
 }

@@ -26,7 +26,7 @@ const ONLY_ON_A = 'controller.nodeSelector.kubernetes\\.io/hostname=a'
 let server: ApiServer
 let components: readonly Child[] = []
 let kubelets: Promise<void>
-let isRunning = true
+const stopping = new AbortController()
 
 before(async () => {
   const [directory, logs] = [await componentDirectory('node'), scratchDirectory('drain')]
@@ -45,7 +45,7 @@ before(async () => {
   kubelets = runKubelets()
 })
 after(async () => {
-  isRunning = false
+  stopping.abort()
   await kubelets
   await Promise.all(components.map((child) => child.end()))
   await server.stop()
@@ -59,7 +59,7 @@ async function addNode(name: string): Promise<void> {
 
 async function runKubelets(): Promise<void> {
   const ready = { status: { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] } }
-  for (; isRunning; await sleep(100)) {
+  for (; !stopping.signal.aborted; await sleep(100)) {
     for (const pod of (await server.client.list(PODS)).items) {
       const path = `${PODS}/${pod.metadata.name}`
       if (fieldAt(pod, 'metadata', 'deletionTimestamp'))
@@ -83,6 +83,10 @@ async function install(...values: readonly string[]): Promise<void> {
   await kubectl('rollout', 'status', 'deployment/metallb-controller', `--timeout=${TIMEOUT_MS}ms`)
 }
 
+async function allowsOneDisruption(): Promise<true | undefined> {
+  return fieldAt(await server.client.get(BUDGET), 'status', 'disruptionsAllowed') === 1 || undefined
+}
+
 const drain = (timeoutMs = TIMEOUT_MS) => kubectl('drain', 'a', '--ignore-daemonsets', `--timeout=${timeoutMs}ms`)
 
 test('kubectl drain: the only node of a cluster is drained with the default values', async () => {
@@ -98,8 +102,6 @@ test('kubectl drain: the only one of three nodes that may run controllers is dra
 
 test('kubectl drain: podDisruptionBudget.enabled blocks that drain, as the guide says', async () => {
   await install(ONLY_ON_A, 'podDisruptionBudget.enabled=true')
-  const allowsOne = async () =>
-    fieldAt(await server.client.get(BUDGET), 'status', 'disruptionsAllowed') === 1 || undefined
-  await until(allowsOne, () => 'the PodDisruptionBudget does not allow a disruption', TIMEOUT_MS)
+  await until(allowsOneDisruption, () => 'the PodDisruptionBudget does not allow a disruption', TIMEOUT_MS)
   await assert.rejects(drain(3000), /would violate the pod's disruption budget/)
 })

@@ -249,8 +249,9 @@ export class Advance {
   async #ask(address: string): Promise<void> {
     const { stations, clock } = this.#options
     const link = this.#findProbeLink(address)
+    if (!link) return this.#record(address, { macs: [], atMs: clock.monotonicMs() })
     let macs: readonly string[] = []
-    for (let attempt = 0; link && attempt < MAX_ATTEMPTS; attempt++) {
+    for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
       macs = await stations.probe(address, link)
       await this.#book()
       const isAmbiguous = this.#hasAnswered(address)
