@@ -9,12 +9,16 @@ import { after, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { eventually, NODES, nft } from './connections-scene.ts'
 import {
+  addClientNics,
   countLogEvents,
   countNextHops,
   forgetOpenedPorts,
+  listArpResponders,
   listOpenedPorts,
   OWN_ADDRESSES,
   readLog,
+  restartSpeaker,
+  SECOND_NIC_ADDRESS,
   SERVICE_ADDRESSES,
   setSwitchPort,
   startCluster,
@@ -110,8 +114,10 @@ await startCluster()
 for (const outageMs of [1000, 10_000]) {
   test(`a link outage of ${outageMs / 1000} s breaks no connection that began on another node`, async (t) => {
     const [elsewhere, throughNode]: [Connection[], Connection[]] = [[], []]
-    const rejoinsBefore = countLogEvents(1, 'rejoined')
     for (let round = 0; round < COUNT; round++) {
+      // Each lost BGP session doubles the speaker's pause before the next one (RFC 4271 §8.1.1), up to two minutes.
+      if (outageMs === 10_000 && round > 0) await restartSpeaker(1).then(() => waitForNextHops(NODES.length))
+      const rejoinsBefore = countLogEvents(1, 'rejoined')
       const outcome = await runUnderTraffic(async () => {
         await pullCable(outageMs)
         await waitForNextHops(NODES.length)
@@ -129,6 +135,7 @@ for (const outageMs of [1000, 10_000]) {
           `${address} did not return`,
         )
       }
+      assert.equal(countLogEvents(1, 'rejoined'), rejoinsBefore + 1, readLog(1))
       elsewhere.push(...outcome.elsewhere)
       throughNode.push(...outcome.throughNode)
     }
@@ -139,7 +146,6 @@ for (const outageMs of [1000, 10_000]) {
     assert.deepEqual(listBroken(elsewhere), [], readLog(1))
     // The other nodes keep node-1 as a forwarding target through a short flap.
     if (outageMs === 1000) assert.deepEqual(listBroken(throughNode), [])
-    assert.equal(countLogEvents(1, 'rejoined'), rejoinsBefore + COUNT)
   })
 }
 
@@ -159,6 +165,20 @@ test('a node that cannot rejoin yet gives a new BGP session no route, and answer
     await eventually('the BGP session is established again', () => countLogEvents(1, 'sessionUp') > sessionsBefore)
   })
   assert.deepEqual([throughNode.length, await countNextHops()], [0, NODES.length - 1], readLog(1))
+})
+
+test('with two NICs, an outage of the memberlist link leaves an address of the other NIC with one node', async () => {
+  const waitForResponder = (what: string, isExpected: (node: number) => boolean) =>
+    eventually(what, async () => {
+      const responders = await listArpResponders(SECOND_NIC_ADDRESS)
+      return responders.length === 1 && responders.every(isExpected)
+    })
+  await addClientNics()
+  await waitForResponder('only node-1 answers', (node) => node === 1)
+  await setSwitchPort(1, 'down')
+  await waitForResponder('only its successor answers', (node) => node !== 1)
+  await setSwitchPort(1, 'up')
+  await waitForResponder('only node-1 answers again', (node) => node === 1)
 })
 
 test('a drained node announces nothing during or after a link outage', async () => {

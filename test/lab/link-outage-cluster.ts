@@ -5,11 +5,22 @@
  */
 import { mkdirSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { run } from '../../lab/command.ts'
 import { Program } from '../../lab/program.ts'
 import { sandboxDirectory } from '../../lab/sandbox.ts'
 import { rankingOf } from '../../src/plan/election.ts'
-import { ADDRESSES, buildScene, eventually, inside, leave, listed, NODES, nft } from './connections-scene.ts'
+import {
+  ADDRESSES,
+  buildScene,
+  eventually,
+  inside,
+  leave,
+  listed,
+  NODES,
+  nft,
+  type Writer,
+} from './connections-scene.ts'
 
 const DIRECTORY = sandboxDirectory() ?? ''
 const MANIFESTS = join(DIRECTORY, 'manifests')
@@ -25,9 +36,12 @@ function findAddress(prefix: string, owner: string): string {
 /** The addresses for which node-1 answers on Layer 2. */
 export const OWN_ADDRESSES = [findAddress('10.0.0.', 'node-1'), findAddress('fd00::', 'node-1')]
 const L2_ADDRESSES = [...OWN_ADDRESSES, findAddress('10.0.0.', 'node-2')]
+/** The address that node-1 gets in the network of `addClientNics`. */
+export const SECOND_NIC_ADDRESS = findAddress('10.0.1.', 'node-1')
 const [BGP_ADDRESS] = ADDRESSES
 export const SERVICE_ADDRESSES = [...L2_ADDRESSES, BGP_ADDRESS]
 
+let writers: readonly Writer[] = []
 const programs = new Map<string, Program>()
 
 function startProgram(name: string, command: readonly string[]): Program {
@@ -71,7 +85,7 @@ export function writeManifests({ drainedNode }: Readonly<{ drainedNode?: number 
   }))
   const items = [
     ...nodes,
-    buildMetallbObject('IPAddressPool', 'lan', { addresses: ['10.0.0.100-10.0.0.199', 'fd00::100-fd00::199'] }),
+    buildMetallbObject('IPAddressPool', 'lan', { addresses: ['10.0.0.100-10.0.1.199', 'fd00::100-fd00::199'] }),
     buildMetallbObject('IPAddressPool', 'routed', { addresses: [`${BGP_ADDRESS}/32`] }),
     buildMetallbObject('L2Advertisement', 'lan', { ipAddressPools: ['lan'] }),
     buildMetallbObject('BGPAdvertisement', 'routed', { ipAddressPools: ['routed'] }),
@@ -82,7 +96,7 @@ export function writeManifests({ drainedNode }: Readonly<{ drainedNode?: number 
       peerAddress: '10.0.0.254',
       holdTime: '6s',
     }),
-    ...SERVICE_ADDRESSES.flatMap((ip, at) => buildService(ip, at)),
+    ...[...SERVICE_ADDRESSES, SECOND_NIC_ADDRESS].flatMap((ip, at) => buildService(ip, at)),
   ]
   const draft = join(DIRECTORY, 'objects.json')
   writeFileSync(draft, JSON.stringify({ apiVersion: 'v1', kind: 'List', items }))
@@ -116,28 +130,66 @@ function buildNodeRules(node: number): string {
   }`
 }
 
+/** Stops the node's speaker if it runs, and starts a new one. Resolves when that is ready. */
+export async function restartSpeaker(node: number): Promise<void> {
+  const name = `speaker-${node}`
+  programs.get(name)?.signal('SIGTERM')
+  await programs.get(name)?.ended()
+  const flags = [
+    `--manifests=${MANIFESTS}`,
+    `--node-name=node-${node}`,
+    `--run-dir=${join(DIRECTORY, `run-${node}`)}`,
+    `--ml-bindaddr=10.0.0.${node}`,
+    '--connections=find',
+    `--connections-socket=${writers[node - 1]?.socketPath}`,
+  ]
+  const command = inside(`node-${node}`, join(import.meta.dirname, '../../bin/metallb'), 'speaker', ...flags)
+  await startProgram(name, command).said('"msg":"ready"', START_TIMEOUT_MS)
+}
+
 /** Resolves when all speakers announce, and the router has a next hop for each. */
 export async function startCluster(): Promise<void> {
-  const writers = await buildScene()
+  writers = await buildScene()
   mkdirSync(MANIFESTS)
   writeManifests()
   await startRouter()
   const starts = writers.map(async (writer, at) => {
-    const { host, socketPath } = writer
-    await Promise.all([nft(host, buildNodeRules(at + 1)), writer.restart()])
-    const flags = [
-      `--manifests=${MANIFESTS}`,
-      `--node-name=${host}`,
-      `--run-dir=${join(DIRECTORY, `run-${host}`)}`,
-      `--ml-bindaddr=10.0.0.${at + 1}`,
-      '--connections=find',
-      `--connections-socket=${socketPath}`,
-    ]
-    const command = inside(host, join(import.meta.dirname, '../../bin/metallb'), 'speaker', ...flags)
-    await startProgram(`speaker-${at + 1}`, command).said('"msg":"ready"', START_TIMEOUT_MS)
+    await Promise.all([nft(writer.host, buildNodeRules(at + 1)), writer.restart()])
+    await restartSpeaker(at + 1)
   })
   await Promise.all(starts)
   await eventually('the router has all next hops', async () => (await countNextHops()) === NODES.length)
+}
+
+/** Gives each node a second NIC, on a switch of its own with the network 10.0.1.0/24. Node N has the MAC address 02:00:00:00:01:0N. */
+export async function addClientNics(): Promise<void> {
+  const cables = NODES.flatMap((node) => [
+    `link add client${node} type veth peer name lan address 02:00:00:00:01:0${node} netns node-${node}`,
+    `link set client${node} master clients up`,
+  ])
+  const bridge = ['link add clients up type bridge', 'address add 10.0.1.254/24 dev clients']
+  await run(['ip', '-n', 'router', '-batch', '-'], [...bridge, ...cables].join('\n'))
+  for (const node of NODES) {
+    await run(['ip', '-n', `node-${node}`, '-batch', '-'], `address add 10.0.1.${node}/24 dev lan\nlink set lan up`)
+  }
+}
+
+/** Sends one ARP request on the second switch, and returns the numbers of the nodes that reply. */
+export async function listArpResponders(address: string): Promise<number[]> {
+  const record = `arp operation reply arp saddr ip ${address} add @senders { arp saddr ether }`
+  await nft(
+    'router',
+    `table arp replies; delete table arp replies
+    table arp replies {
+      set senders { type ether_addr; flags dynamic; }
+      chain input { type filter hook input priority 0; ${record}; }
+    }`,
+  )
+  await run(['ip', '-n', 'router', '-batch', '-'], `neigh flush dev clients\nneigh replace ${address} dev clients use`)
+  await sleep(200)
+  return (
+    (await listed('router', 'set', 'arp', 'replies', 'senders')).match(/(?<=02:00:00:00:01:0)\d/g)?.map(Number) ?? []
+  )
 }
 
 export function stopCluster(): void {
