@@ -75,12 +75,12 @@ class Client {
 type Outcome = Readonly<{ elsewhere: readonly Connection[]; throughNode: readonly Connection[] }>
 
 /** Runs `outage` under traffic, and returns the established connections once each has echoed again or has broken. */
-async function runUnderTraffic(outage: () => Promise<void>): Promise<Outcome> {
+async function runUnderTraffic(outage: (client: Client) => Promise<void>): Promise<Outcome> {
   await forgetOpenedPorts(1)
   const client = new Client()
   try {
     await sleep(1000)
-    await outage()
+    await outage(client)
     await sleep(AFTER_RETURN_MS)
     client.stopOpening()
     const endMs = performance.now()
@@ -101,6 +101,24 @@ async function pullCable(outageMs: number): Promise<void> {
   await setSwitchPort(1, 'up')
 }
 
+/** The bridge takes up to a second to use a port that has returned, and a lost ARP request costs another one. */
+async function waitForFailback({ connections }: Client): Promise<void> {
+  const firstPort = nextPort
+  await eventually('node-1 gets new connections for its Layer 2 addresses', async () => {
+    const ports = await listOpenedPorts(1)
+    const opened = connections.filter(({ port }) => port >= firstPort && ports.has(port))
+    return OWN_ADDRESSES.every((address) => opened.some((one) => one.address === address))
+  })
+}
+
+/** Waits until exactly one node answers for the address on the second NIC, and is an expected one. */
+async function waitForResponder(what: string, isExpected: (node: number) => boolean): Promise<void> {
+  await eventually(what, async () => {
+    const responders = await listArpResponders(SECOND_NIC_ADDRESS)
+    return responders.length === 1 && responders.every(isExpected)
+  })
+}
+
 const waitForNextHops = (count: number) =>
   eventually(`the router has ${count} next hops`, async () => (await countNextHops()) === count)
 
@@ -114,12 +132,16 @@ await startCluster()
 for (const outageMs of [1000, 10_000]) {
   test(`a link outage of ${outageMs / 1000} s breaks no connection that began on another node`, async (t) => {
     const [elsewhere, throughNode]: [Connection[], Connection[]] = [[], []]
+    let slowestFailbackMs = 0
     for (let round = 0; round < COUNT; round++) {
       // Each lost BGP session doubles the speaker's pause before the next one (RFC 4271 §8.1.1), up to two minutes.
       if (outageMs === 10_000 && round > 0) await restartSpeaker(1).then(() => waitForNextHops(NODES.length))
       const rejoinsBefore = countLogEvents(1, 'rejoined')
-      const outcome = await runUnderTraffic(async () => {
+      const outcome = await runUnderTraffic(async (client) => {
         await pullCable(outageMs)
+        const returnMs = performance.now()
+        await waitForFailback(client)
+        slowestFailbackMs = Math.max(slowestFailbackMs, performance.now() - returnMs)
         await waitForNextHops(NODES.length)
       })
       for (const address of SERVICE_ADDRESSES) {
@@ -128,20 +150,13 @@ for (const outageMs of [1000, 10_000]) {
           `no other node served ${address}`,
         )
       }
-      for (const address of OWN_ADDRESSES) {
-        const last = outcome.throughNode.findLast((one) => one.address === address)?.port ?? 0
-        assert.ok(
-          !outcome.elsewhere.some((one) => one.address === address && one.port > last),
-          `${address} did not return`,
-        )
-      }
       assert.equal(countLogEvents(1, 'rejoined'), rejoinsBefore + 1, readLog(1))
       elsewhere.push(...outcome.elsewhere)
       throughNode.push(...outcome.throughNode)
     }
     const [others, own] = [elsewhere, throughNode].map((some) => `${listBroken(some).length} of ${some.length}`)
     t.diagnostic(
-      `${COUNT} outages of ${outageMs / 1000} s broke ${others} connections of other nodes, and ${own} of node-1`,
+      `${COUNT} outages of ${outageMs / 1000} s broke ${others} connections of other nodes, and ${own} of node-1; slowest failback ${Math.round(slowestFailbackMs)} ms`,
     )
     assert.deepEqual(listBroken(elsewhere), [], readLog(1))
     // The other nodes keep node-1 as a forwarding target through a short flap.
@@ -168,11 +183,6 @@ test('a node that cannot rejoin yet gives a new BGP session no route, and answer
 })
 
 test('with two NICs, an outage of the memberlist link leaves an address of the other NIC with one node', async () => {
-  const waitForResponder = (what: string, isExpected: (node: number) => boolean) =>
-    eventually(what, async () => {
-      const responders = await listArpResponders(SECOND_NIC_ADDRESS)
-      return responders.length === 1 && responders.every(isExpected)
-    })
   await addClientNics()
   await waitForResponder('only node-1 answers', (node) => node === 1)
   await setSwitchPort(1, 'down')
