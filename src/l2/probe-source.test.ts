@@ -80,3 +80,11 @@ for (const { name, addresses: texts = [], link, target = '192.0.2.100', expected
     assert.equal(selectProbeSource(linkOf(0, { name: 'eth0', addresses, ...link }, 0), target, roles), expected)
   })
 }
+
+test('selectProbeSource follows a change of the address of the Node on an unchanged link', () => {
+  const link = linkOf(0, { name: 'eth0', addresses: [{ address: NODE, prefixBits: 32 }] }, 0)
+  const sources = [null, NODE].map((nodeAddress) =>
+    selectProbeSource(link, '192.0.2.100', { nodeAddress, isServiceAddress: () => false }),
+  )
+  assert.deepEqual(sources, [null, NODE])
+})

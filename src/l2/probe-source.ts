@@ -24,6 +24,9 @@ export type ProbeSourceSelector = (link: Link, target: string) => string | null
 
 type Candidate = LinkAddress & Readonly<{ subnet: Cidr }>
 
+/** Links are immutable. Parsing their addresses for every probe added a tenth to the CPU time of probing. */
+const cache = new WeakMap<Link, Readonly<{ nodeAddress: string | null; permanent: readonly Candidate[] }>>()
+
 /**
  * Returns a permanent address of the link, or null if it has none besides the target. For IPv6 that is the link-local
  * address. For IPv4 an address in the subnet of the target comes first, since many hosts ignore senders from other subnets.
@@ -31,10 +34,13 @@ type Candidate = LinkAddress & Readonly<{ subnet: Cidr }>
  */
 export function selectProbeSource(link: Link, target: string, roles: AddressRoles): string | null {
   if (protocolOf(target) === 'ndp') return link.linkLocalMayFloat || link.linkLocal === target ? null : link.linkLocal
-  const targetIp = parseIp(target)
-  const usable = listPermanentAddresses(link, roles.nodeAddress).filter(
-    ({ address }) => address !== target && !roles.isServiceAddress(address),
-  )
+  let cached = cache.get(link)
+  if (cached?.nodeAddress !== roles.nodeAddress) {
+    cached = { nodeAddress: roles.nodeAddress, permanent: listPermanentAddresses(link, roles.nodeAddress) }
+    cache.set(link, cached)
+  }
+  const usable = cached.permanent.filter(({ address }) => address !== target && !roles.isServiceAddress(address))
+  const targetIp = usable.length > 1 ? parseIp(target) : undefined
   return (usable.find(({ subnet }) => targetIp && contains(subnet, targetIp)) ?? usable[0])?.address ?? null
 }
 
