@@ -10,12 +10,16 @@ const IP = '10.20.0.1'
 const [FIRST = '', SECOND = ''] = ranking(NODES, IP)
 const TERMINATING = { ready: false, serving: true, terminating: true }
 
-/** Puts a Service with policy Local, whose endpoint on FIRST has these conditions, and whose endpoint on SECOND is ready. */
-function putService(cluster: SpeakerCluster, name: string, conditions: Readonly<Record<string, boolean>>): void {
+/** Puts a Service with policy Local, whose endpoints on FIRST have these conditions, and whose endpoint on SECOND is ready. */
+function putService(
+  cluster: SpeakerCluster,
+  name: string,
+  ...pods: readonly Readonly<Record<string, boolean>>[]
+): void {
   const [service, slice] = serviceObjects(IP, { 'metallb.io/allow-shared-ip': 'key' }, { isLocal: true })
   assert.ok(service && slice)
   const endpoints = [
-    { addresses: ['10.1.0.1'], nodeName: FIRST, conditions },
+    ...pods.map((conditions, index) => ({ addresses: [`10.1.1.${index}`], nodeName: FIRST, conditions })),
     { addresses: ['10.1.0.2'], nodeName: SECOND, conditions: { ready: true } },
   ]
   const labels = { 'kubernetes.io/service-name': name }
@@ -55,4 +59,22 @@ test("one speaker with --prefer-ready-endpoints=false makes all speakers use Met
   await assertAnswering(cluster, FIRST)
   await cluster.terminate(cluster.node(2))
   await assertAnswering(cluster, SECOND)
+})
+
+test('an address returns to a new Pod beside a terminating one only after kube-proxy had time to sync', async () => {
+  const cluster = await SpeakerCluster.of({ nodes: 2, services: 0 })
+  putService(cluster, 'web', TERMINATING)
+  await assertAnswering(cluster, SECOND)
+  putService(cluster, 'web', TERMINATING, { ready: true })
+  await assertAnswering(cluster, SECOND)
+  await cluster.advance(500)
+  await assertAnswering(cluster, FIRST)
+})
+
+test('an address stays on a node where one of two ready Pods terminates', async () => {
+  const cluster = await SpeakerCluster.of({ nodes: 2, services: 0 })
+  putService(cluster, 'web', { ready: true }, { ready: true })
+  await assertAnswering(cluster, FIRST)
+  putService(cluster, 'web', TERMINATING, { ready: true })
+  await assertAnswering(cluster, FIRST)
 })
