@@ -87,6 +87,7 @@ export class SpeakerNode {
     }
     const reads = {
       source: ring.source,
+      clock: clocks.program,
       responder,
       log,
       membership,

@@ -8,6 +8,7 @@ import { type Endpoint, parseEndpointSlice } from '../../model/endpoint.ts'
 import { PoolIndex } from '../../model/pool-index.ts'
 import { type AnnouncedService, handles, listedPart, parseService } from '../../model/service.ts'
 import { MixedGates } from '../../plan/gate.ts'
+import type { ReadinessDelay } from './readiness-delay.ts'
 
 /** `uid` is that of the Service, '' if a file has it. */
 export type Known = Readonly<{ service: AnnouncedService; uid: string; endpoints: readonly Endpoint[] }>
@@ -42,8 +43,10 @@ export class Catalog {
   readonly #serviceOf = new Map<string, string>()
   /** For each address that was passed to `hasAddress`, the keys of the Services that have it. */
   readonly #tracked = new Map<string, Set<string>>()
+  readonly #delay: ReadinessDelay | undefined
 
-  constructor({ classes }: { classes: readonly string[] }) {
+  constructor({ classes }: { classes: readonly string[] }, delay?: ReadinessDelay) {
+    this.#delay = delay
     this.#classes = classes
   }
 
@@ -67,10 +70,14 @@ export class Catalog {
     const service =
       found && (handles(this.#classes, found.service) ? found.service : listedPart(found.service, this.#pools, isOurs))
     if (!found || !service) return undefined
+    const endpoints = this.#listEndpoints(key)
+    return { service, uid: found.uid, endpoints: this.#delay?.apply(key, endpoints) ?? endpoints }
+  }
+
+  #listEndpoints(key: string): readonly Endpoint[] {
     const slices = this.#slices.get(key) ?? NO_SLICES
     const [first, second] = slices
-    const endpoints = first && !second ? first.serving : slices.flatMap(({ serving }) => serving)
-    return { service, uid: found.uid, endpoints }
+    return first && !second ? first.serving : slices.flatMap(({ serving }) => serving)
   }
 
   keys(): Iterable<string> {
@@ -138,10 +145,13 @@ export class Catalog {
       const known = this.#slices.get(before)?.find((slice) => slice.name === name)
       if (isDeepStrictEqual(known?.serving, serving)) return []
     }
+    const isLocal = parsed && this.#services.get(parsed.service)?.service.externalTrafficPolicy === 'Local'
+    const previous = isLocal ? this.#listEndpoints(parsed.service) : null
     if (before !== undefined) this.#drop(before, name)
     if (parsed) {
       this.#serviceOf.set(name, parsed.service)
       this.#slices.set(parsed.service, [...(this.#slices.get(parsed.service) ?? NO_SLICES), { name, serving }])
+      if (previous) this.#delay?.update(parsed.service, previous, this.#listEndpoints(parsed.service))
     }
     const touched = new Set([before, parsed?.service].filter((key) => key !== undefined))
     return [...touched].filter((key) => this.#services.has(key))

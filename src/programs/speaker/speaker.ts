@@ -9,6 +9,7 @@
  */
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Responder } from '../../l2/responder.ts'
+import { type Clock, systemClock } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import { Loop } from '../../lib/loop.ts'
 import type { ObjectEvent, ObjectSource } from '../../lib/object.ts'
@@ -33,6 +34,7 @@ import { type ConflictReadings, NO_CONFLICTS } from './layer2/conflicts.ts'
 import type { Permits } from './permits.ts'
 import type { Planned, SpeakerObserver } from './planned.ts'
 import { Planner, type Plans } from './planner.ts'
+import { ReadinessDelay } from './readiness-delay.ts'
 import type { Membership } from './ring/membership.ts'
 import { changedSince, type RingView } from './ring/ring-view.ts'
 import type { Routing } from './routers/routing.ts'
@@ -43,6 +45,7 @@ export type SpeakerOptions = Readonly<{
   source: ObjectSource
   responder: Responder
   log: Log
+  clock?: Clock
   /** Namespace whose metallb.io objects count. */
   namespace: string
   /** Name of our Node. */
@@ -80,6 +83,7 @@ export class Speaker {
   readonly #options: SpeakerOptions
   readonly #configuration: Configuration
   readonly #catalog: Catalog
+  readonly #delay: ReadinessDelay
   readonly #dirty = new Set<string>()
   readonly #loop = new Loop(() => this.#turn())
   readonly #problemLog: ProblemLog
@@ -112,7 +116,8 @@ export class Speaker {
     this.#options = options
     const { namespace, responder, membership, routing } = options
     this.#configuration = new Configuration(namespace, routing && { listens: routing.listens })
-    this.#catalog = new Catalog(options)
+    this.#delay = new ReadinessDelay(options.clock ?? systemClock, (key) => this.#planAgain([key]))
+    this.#catalog = new Catalog(options, this.#delay)
     this.#planner = new Planner({ ...options, speaksBgp: routing !== undefined })
     this.#footing = new Footing(options.node)
     this.#decisions = { layer2: new Decisions(options, 'layer2'), bgp: new Decisions(options, 'bgp') }
@@ -241,6 +246,7 @@ export class Speaker {
   async stop(): Promise<void> {
     const { membership, routing, responder } = this.#options
     this.#loop.close()
+    this.#delay.close()
     this.#options.permits?.close()
     responder.handOver()
     const leaveRing = async () => {
