@@ -10,6 +10,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { connect } from 'node:tls'
+import { SimClock } from '../../../test/sim/clock.ts'
 import type { KubeApi } from '../../kube/api.ts'
 import { systemClock } from '../../lib/clock.ts'
 import { Fault } from '../../lib/fault.ts'
@@ -379,6 +380,29 @@ const VISITORS: [string, number | null, number, boolean][] = [
 ]
 for (const [name, user, own, admitted] of VISITORS) {
   test(`the local socket admits ${name}: ${admitted}`, () => assert.equal(isAdmitted(user, own), admitted))
+}
+
+const OPTIONAL_PORTS = [
+  { flag: 'health-probe-port', path: '/healthz', secure: false },
+  { flag: 'port', path: '/metrics', secure: false },
+  { flag: 'secure-port', path: '/metrics', secure: true },
+]
+for (const { flag, path, secure } of OPTIONAL_PORTS) {
+  test(`openListeners: a speaker reports that --${flag} is in use, and binds it once it is free`, async (t) => {
+    const port = await freePort()
+    const other = createServer().listen(port)
+    t.after(() => other.close())
+    await once(other, 'listening')
+    const clock = new SimClock()
+    const { close, lines, portConflicts } = await open({ program: 'speaker', clock, flags: { [flag]: port } })
+    t.after(close)
+    assert.match(portConflicts().join(), new RegExp(`^port ${port}/TCP .* is in use .* --${flag}\\b`))
+    assert.equal(lines.filter((line) => line.includes('"code":"portInUse"')).length, 1)
+    await once(other.close(), 'close')
+    await clock.advance(5000)
+    await until('the port is bound', () => portConflicts().length === 0)
+    assert.equal((await get(path, { port, secure, token: 'reader' })).status, 200)
+  })
 }
 
 const FAULTS: [string, (taken: number) => Partial<ListenerOptions['flags']>, RegExp][] = [

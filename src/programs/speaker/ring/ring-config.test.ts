@@ -277,6 +277,11 @@ const PLACES: readonly [string, readonly string[], Pick<RingConfig, 'bind' | 'wa
     { bind: { address: '192.0.2.1', port: 7946 }, watch: { intervalMs: 100, detectMult: 4, port: 7947 } },
   ],
   [
+    'the failure detector avoids a memberlist on its default port',
+    [...MEMBER, '--ml-bindport=7947'],
+    { bind: { address: '192.0.2.1', port: 7947 }, watch: { intervalMs: 100, detectMult: 4, port: 7949 } },
+  ],
+  [
     'a directory, without labels',
     [
       '--manifests=x',

@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { sleep, systemClock } from './clock.ts'
+
+const DELAYS = [
+  { name: 'a deadline that has passed fires at once', delayMs: -399.57, fires: true },
+  { name: 'a delay beyond the range of setTimeout does not fire at once', delayMs: 2 ** 40, fires: false },
+]
+for (const { name, delayMs, fires } of DELAYS) {
+  test(`systemClock.after: ${name}, without a process warning`, async (t) => {
+    const warnings: string[] = []
+    const onWarning = (warning: Error) => warnings.push(warning.name)
+    process.on('warning', onWarning)
+    t.after(() => process.off('warning', onWarning))
+    let hasFired = false
+    const timer = systemClock.after(delayMs, () => (hasFired = true))
+    await sleep(systemClock, 2)
+    timer.cancel()
+    assert.deepEqual({ hasFired, warnings }, { hasFired: fires, warnings: [] })
+  })
+}
