@@ -42,6 +42,8 @@ test-matrix: test-kernels test-demos ## Run make test-kernels, make test-demos, 
 	@for major in 3 4; do for old in 0.13.12 0.14.9 0.15.3 0.16.1; do \
 	  echo "Helm $$major, MetalLB $$old"; \
 	  METALLB_HELM=$$major OLD_VERSIONS="$$old $$old" node --test test/cluster-whole/take-over.long.test.ts || exit 1; done; done
+	@METALLB_HELM=3 node --test test/build/chart-ports.test.ts
+	@METALLB_THROTTLED_SECONDS=180 node --test test/lab/speaker-host.long.test.ts
 
 test-demos: packages-test packages-fleet packages-cluster image ## Run each of the three demos 20 times in a row, and stop at the first failure (needs root; DEMO_RUNS=20)
 	@tools/build-kubernetes node >/dev/null

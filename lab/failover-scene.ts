@@ -40,6 +40,10 @@ export type SpeakerPlan = Readonly<{
   secret?: string
   /** A command that limits what follows it, such as a control group. It does not run in the node's namespaces. */
   within?: readonly string[]
+  /** Keeps /sys/fs/cgroup visible, as in a container. `ip netns exec` hides it. */
+  seesCgroups?: boolean
+  /** Further flags of the speaker. */
+  flags?: readonly string[]
 }>
 
 const LAUNCHER = [join(import.meta.dirname, '../bin/metallb')]
@@ -126,7 +130,8 @@ export class FailoverScene {
   launch(node: string, plan: SpeakerPlan = {}): Program {
     const host = this.host(node)
     const name = `${node}-${this.#started.length}`
-    const enter = [...(plan.within ?? []), 'ip', 'netns', 'exec', node]
+    const namespace = plan.seesCgroups ? ['nsenter', `--net=/run/netns/${node}`] : ['ip', 'netns', 'exec', node]
+    const enter = [...(plan.within ?? []), ...namespace]
     const speaker = new Program({ name, command: [...enter, ...this.#command(host, plan)] }, this.#directory)
     this.#speakers.set(node, speaker)
     this.#started.push(speaker)
@@ -185,13 +190,13 @@ export class FailoverScene {
 
   #command(
     { name, plan }: Host,
-    { as = name, address = plan.address, isInRing = true, secret }: SpeakerPlan,
+    { as = name, address = plan.address, isInRing = true, secret, flags = [] }: SpeakerPlan,
   ): string[] {
     const { launcher = LAUNCHER } = this.#plan
     const place = ['--node-name', as, '--run-dir', this.runDirectoryOf(name)]
     const ring = isInRing ? ['--ml-bindaddr', address] : []
     const key = secret === undefined ? [] : ['--ml-secret-key-path', secret]
-    return [...NARROW, ...launcher, 'speaker', '--manifests', this.manifests, ...place, ...ring, ...key]
+    return [...NARROW, ...launcher, 'speaker', '--manifests', this.manifests, ...place, ...ring, ...key, ...flags]
   }
 }
 

@@ -9,14 +9,18 @@ export interface Clock {
   monotonicMs(): number
   /** Milliseconds since 1970, only for people and timestamps. */
   wallMs(): number
+  /** Calls `fire` once after the delay. A negative delay is a deadline that has passed, and counts as 0. */
   after(delayMs: number, fire: () => void): Timer
 }
+
+/** Node warns about a longer delay, and fires the timer at once. This one is almost 25 days. */
+const MAX_DELAY_MS = 2 ** 31 - 1
 
 export const systemClock: Clock = {
   monotonicMs: () => performance.now(),
   wallMs: () => Date.now(),
   after(delayMs, fire) {
-    const handle = setTimeout(fire, delayMs)
+    const handle = setTimeout(fire, delayMs > 0 ? Math.min(delayMs, MAX_DELAY_MS) : 0)
     return { cancel: () => clearTimeout(handle) }
   },
 }

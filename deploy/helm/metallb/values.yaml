@@ -41,6 +41,9 @@ prometheus:
   scrapeAnnotations: false
   # 9120 serves HTTPS to authorised clients. Any other port serves HTTP, and 9120 then serves HTTPS beside it.
   metricsPort: 9120
+  # A second port for metrics, by HTTPS, so that both port names of MetalLB exist: `monitoring` and `metricshttps`.
+  # Without it: 7472 or 9120, whichever metricsPort is not. 0 opens none.
+  secondaryMetricsPort: null
   # Lets this account of Prometheus find the Pods, if there are monitors.
   rbacPrometheus: true
   serviceAccount: ""
@@ -196,7 +199,7 @@ speaker:
   # Of the Pod. The container runs as root, with no other capability than NET_RAW.
   securityContext:
     seccompProfile: {type: RuntimeDefault}
-  # Without them: requests of 20m CPU and 64Mi of memory.
+  # Without them: requests of 20m CPU and 64Mi of memory. A CPU limit below 100m slows down the failover.
   resources: {}
   nodeSelector: {}
   # Also run on control-plane nodes.
@@ -209,6 +212,7 @@ speaker:
   labels: {}
   # Time to hand over its addresses. Must be longer than --bgp-drain-time.
   terminationGracePeriodSeconds: 10
+  # `port` in either probe moves both from 127.0.0.1:17472 to another port of the node.
   livenessProbe:
     {enabled: true, initialDelaySeconds: 10, periodSeconds: 10, timeoutSeconds: 1, successThreshold: 1, failureThreshold: 3}
   readinessProbe:
@@ -219,6 +223,13 @@ speaker:
     mlBindPort: 7946
     mlBindAddrOverride: ""
     mlSecretKeyPath: /etc/ml_secret_key
+  # Speakers exchange heartbeats, and take over from a node when four are missing (docs/guides/layer2.md).
+  failureDetector:
+    # From 10ms to 10s; 0 leaves the detection to the memberlist. Use 1s on VPN or Wi-Fi links with delay spikes.
+    # Without it: 100ms, or 1s with `wanConfig: true` or a CPU limit below 100m.
+    interval: ""
+    # UDP port on each node. Without it: 7947, or 7949 if the memberlist has 7947.
+    port: null
   # Secret with the key of the member list, created by the controller. Without it: <release>-memberlist.
   secretName: ""
   excludeInterfaces:

@@ -44,6 +44,8 @@ export type DaemonBase = Readonly<{
   isInCluster: boolean
   /** What the listeners read; null until it exists. */
   shown: { documents: Documents | null; orders: Orders | null; api: KubeApi | null }
+  /** Returns one message for each TCP port of a speaker that another program uses. */
+  portConflicts: () => readonly string[]
   /** Resolves on the first SIGTERM or SIGINT. */
   stopped: Promise<void>
   /** Closes the listeners and the history. */
@@ -55,7 +57,7 @@ export type Startable = Readonly<{ start(): Promise<void>; stop(): Promise<void>
 
 /**
  * Opens the log and the listeners. They open first, because the kubelet asks while a file is unusable. Throws Fault for a
- * wrong flag, for a port in use, and `noAddon`.
+ * wrong flag, for a port in use (except in a speaker), and `noAddon`.
  */
 export async function openDaemon(
   program: DaemonName,
@@ -65,6 +67,7 @@ export async function openDaemon(
   const plainLog = createLog(flags['log-level'])
   plainLog.info('starting', { program, version: VERSION })
   for (const warning of warnings) plainLog.warn(warning)
+  logProcessWarnings(plainLog)
   const stopped = stopSignal(plainLog)
   const directory = openRunDirectory(flags['run-dir'])
   if (!directory.usable) plainLog.info(`what happens is kept in memory alone: ${directory.why}`)
@@ -89,7 +92,13 @@ export async function openDaemon(
     await within(clock, FAREWELL_MS, listeners.close())
     await history.close()
   }
-  return { ...base, history, isInCluster, shown, stopped, close }
+  return { ...base, history, isInCluster, shown, portConflicts: listeners.portConflicts, stopped, close }
+}
+
+/** Node prints its own warnings as plain text, which log pipelines that expect JSON lines cannot parse. */
+function logProcessWarnings(log: Log): void {
+  process.removeAllListeners('warning')
+  process.on('warning', ({ name, message }) => log.warn(`Node.js ${name}: ${message}`))
 }
 
 /** Runs the daemon's own part until a signal comes, which also ends a start that waits for the API server. */

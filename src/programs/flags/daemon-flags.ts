@@ -12,6 +12,8 @@ import {
   namedAddressList,
   namedNetworkList,
   optionalAddress,
+  optionalDuration,
+  optionalListeningPort,
   optionalPort,
   optionalToggle,
   remotePlace,
@@ -167,13 +169,15 @@ export const SPEAKER_FLAGS = {
     env: 'METALLB_ML_SECRET_KEY_PATH',
   }),
   'ml-wan-config': toggle({ help: 'slower timers of the member list, for wide networks', initial: false }),
-  'l2-watch-interval': duration({
-    help: 'how often speakers show each other that they live, beside the member list; 0 turns it off',
-    initial: '100ms',
+  'l2-watch-interval': optionalDuration({
+    help: 'how often speakers show each other that they live, beside the member list; 0 turns it off; default: 100ms, or 1s with --ml-wan-config or a CPU limit below 100m',
+    example: '100ms',
     least: '10ms',
     most: '10s',
   }),
-  'l2-watch-port': listeningPort({ help: 'UDP port on which they do', initial: 7947 }),
+  'l2-watch-port': optionalListeningPort({
+    help: 'UDP port on which they do; default: 7947, or 7949 if that is --ml-bindport',
+  }),
   'gratuitous-arp-interval': integer({
     help: 'announce every address again once in so many seconds; 0 turns it off',
     initial: 0,

@@ -75,6 +75,20 @@ export function duration(
   return { ...rest, initial: initialMs, shown: initial, parse, expected, isSwitch: false }
 }
 
+/** A duration whose default depends on something else; null if it is not given. `example` is for the error message. */
+export function optionalDuration(
+  about: Readonly<{ help: string; example: string; least: string; most: string }>,
+): Flag<number | null> {
+  const { example, ...rest } = about
+  const { shown: _, ...flag } = duration({ ...rest, initial: example })
+  return { ...flag, initial: null }
+}
+
+/** A port of a listener that cannot be turned off, whose default depends on something else; null if it is not given. */
+export function optionalListeningPort(about: Readonly<{ help: string }>): Flag<number | null> {
+  return { ...listeningPort({ ...about, initial: 1 }), initial: null }
+}
+
 /** A TCP or UDP port of a listener that cannot be turned off. */
 export function listeningPort(about: About<number>): Flag<number> {
   return integer({ ...about, least: 1, most: 65_535 })

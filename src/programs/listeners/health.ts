@@ -1,20 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Answers the kubelet: /healthz (the event loop turns) and /readyz (each part of the daemon has what it needs). */
 import { type HttpAnswer, plain, requestListener } from './answer.ts'
-import { type Listener, listen, plainServer } from './listen.ts'
+import { type Listener, plainServer } from './listen.ts'
 import type { Readiness } from './readiness.ts'
+import { type Bind, bindOnce } from './retrying-binder.ts'
 
 /** Listens on `host`, or on all interfaces if it is undefined. Throws Fault `taken`. */
 export async function openHealth(
   readiness: Readiness,
   { port, host }: Readonly<{ port: number; host: string | undefined }>,
+  bind: Bind = bindOnce,
 ): Promise<Listener> {
   const server = plainServer(
     requestListener('the health listener', ({ url = '' }, path) =>
       answerFor(readiness, path, url.includes('?verbose')),
     ),
   )
-  return await listen(server, { port, ...(host !== undefined && { host }) }, `port ${port} for health probes`)
+  return await bind(server, { port, host, flag: 'health-probe-port' })
 }
 
 function answerFor(readiness: Readiness, path: string, verbose: boolean): HttpAnswer {

@@ -10,11 +10,12 @@ import { requestListener } from './answer.ts'
 import { type Certificate, followCertificate, makeSelfSigned } from './certificate.ts'
 import { Gatekeeper } from './gatekeeper.ts'
 import { openHealth } from './health.ts'
-import { type Listener, type ListenFault, listen, plainServer, secureServer } from './listen.ts'
+import { type Listener, type ListenFault, plainServer, secureServer } from './listen.ts'
 import { openLocalSocket } from './local-socket.ts'
 import type { Orders } from './orders.ts'
 import type { Readiness } from './readiness.ts'
 import { guarded, locally, openly, type Readable } from './reading.ts'
+import { type Bind, bindOnce, RetryingBinder } from './retrying-binder.ts'
 import type { RunDirectory } from './run-directory.ts'
 import { readTlsFlags, type TlsSettings } from './tls-settings.ts'
 
@@ -50,6 +51,8 @@ export type Listeners = Readonly<{
   metricsPort: number | null
   /** A path, or a name that starts with NUL. */
   socketPath: string | null
+  /** Returns one message for each port of a speaker that another program uses. */
+  portConflicts: () => readonly string[]
   close(): Promise<void>
 }>
 
@@ -60,11 +63,13 @@ const METRICS_PORT = 7472
 const HEALTH_PORT = 17_472
 
 /**
- * Opens the listeners that the flags ask for. Throws Fault `taken` if a port is in use, and `badFlag`, after it
- * has closed what was already open.
+ * Opens the listeners that the flags ask for. Throws Fault `badFlag`, or `taken` if a port is in use, after it has
+ * closed what was already open. A speaker starts without a port that is in use, and binds it later.
  */
 export async function openListeners(options: ListenerOptions): Promise<Listeners> {
-  const { program, flags, readiness, log } = options
+  const { program, flags, readiness, clock, log } = options
+  const binder = new RetryingBinder(clock, log)
+  const bind: Bind = program === 'speaker' ? (server, request) => binder.bind(server, request) : bindOnce
   const opened: { close(): Promise<void> }[] = []
   const keep = <L extends { close(): Promise<void> }>(listener: L | null): L | null => {
     if (listener) opened.push(listener)
@@ -77,11 +82,15 @@ export async function openListeners(options: ListenerOptions): Promise<Listeners
     // A speaker has the host's network. The kubelet probes it over loopback, and nobody else should.
     const host = program === 'speaker' ? '127.0.0.1' : undefined
     const healthPort = flags['health-probe-port'] ?? (options.api ? HEALTH_PORT : 0)
-    const health = keep(healthPort === 0 ? null : await openHealth(readiness, { port: healthPort, host }))
+    const health = keep(healthPort === 0 ? null : await openHealth(readiness, { port: healthPort, host }, bind))
     const metricsPort = flags.port ?? (options.api ? METRICS_PORT : 0)
     const port = flags['secure-port']
-    const metrics = keep(metricsPort === 0 || metricsPort === port ? null : await openMetrics(options, metricsPort))
-    const secure = keep(port ? await openSecure(options, { port, settings: tlsSettingsOf(flags) }) : null)
+    const metrics = keep(
+      metricsPort === 0 || metricsPort === port ? null : await openMetrics(options, metricsPort, bind),
+    )
+    const secure = keep(
+      port ? await openSecure(options, { port, flag: 'secure-port', settings: tlsSettingsOf(flags) }, bind) : null,
+    )
     const socket = keep(await openLocalSocket(options, locally(options), log))
     const ports = { health: health?.port, metrics: metrics?.port, secure: secure?.port }
     log.info('listening', { socket: socket?.path.replace('\0', '@'), details: ports })
@@ -89,6 +98,7 @@ export async function openListeners(options: ListenerOptions): Promise<Listeners
       healthPort: health?.port ?? null,
       metricsPort: metrics?.port ?? null,
       socketPath: socket?.path ?? null,
+      portConflicts: () => binder.conflicts(),
       close,
     }
   } catch (error) {
@@ -108,17 +118,18 @@ export function tlsSettingsOf(flags: ListenerFlags): TlsSettings {
   return reading.settings
 }
 
-async function openMetrics(options: ListenerOptions, port: number): Promise<Listener> {
+async function openMetrics(options: ListenerOptions, port: number, bind: Bind): Promise<Listener> {
   const { flags } = options
   const settings = tlsSettingsOf(flags) // a wrong flag is reported even if it is not used
-  if (flags['metrics-secure'] ?? port === SECURE_PORT) return await openSecure(options, { port, settings })
+  if (flags['metrics-secure'] ?? port === SECURE_PORT)
+    return await openSecure(options, { port, flag: 'port', settings }, bind)
   const server = plainServer(requestListener('the metrics listener', openly(options)))
-  return await listen(server, { port }, `port ${port} for metrics`)
+  return await bind(server, { port, flag: 'port' })
 }
 
-type Secure = Readonly<{ port: number; settings: TlsSettings }>
+type Secure = Readonly<{ port: number; flag: 'port' | 'secure-port'; settings: TlsSettings }>
 
-async function openSecure(options: ListenerOptions, { port, settings }: Secure): Promise<Listener> {
+async function openSecure(options: ListenerOptions, { port, flag, settings }: Secure, bind: Bind): Promise<Listener> {
   const { flags, api, clock, log, readiness } = options
   let gatekeeper: Gatekeeper | null = null
   const { 'metrics-cert-dir': directory } = flags
@@ -139,7 +150,7 @@ async function openSecure(options: ListenerOptions, { port, settings }: Secure):
   )
   const onChange = (certificate: Certificate) => server.setSecureContext({ ...settings, ...certificate })
   if (directory === '') onChange(await makeSelfSigned(clock))
-  const listener = await listen(server, { port }, `port ${port} for metrics`)
+  const listener = await bind(server, { port, flag })
   const onState = (missing: string | null) => readiness.ask('certificate', () => missing)
   const following = directory === '' ? null : followCertificate({ directory, clock, log, onChange, onState })
   return {

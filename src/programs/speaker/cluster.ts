@@ -112,7 +112,7 @@ export async function openCluster(flags: SpeakerFlags, daemon: DaemonBase): Prom
     const { speaker, connections } = parts
     let counting: Timer | null = null
     const reports = openReports(parts, { ...place, kube, flags })
-    const check = checkNode(parts, reports)
+    const check = checkNode(parts, reports, daemon)
     const advance = openAdvance(parts, (surrounding) => reports.surrounded(surrounding))
     const drainCounter = connections && countWhileDrained(speaker, connections, reports)
     const start = async () => {
@@ -198,9 +198,13 @@ function countWhileDrained(speaker: Speaker, connections: OpenConnections, repor
 }
 
 /** Looks for what is wrong with this node after each change of its links, the ring, the sessions or the configuration. */
-function checkNode(parts: Reported, reports: Reports): NodeCheck {
+function checkNode(parts: Reported, reports: Reports, { portConflicts }: DaemonBase): NodeCheck {
   const { speaker, membership, routing, links } = parts
-  const check = new NodeCheck({ clock, look: () => lookAtNode(parts), tell: (findings) => reports.found(findings) })
+  const check = new NodeCheck({
+    clock,
+    look: () => lookAtNode(parts, portConflicts()),
+    tell: (findings) => reports.found(findings),
+  })
   speaker.observe(reports.observer)
   speaker.observe({ problems: () => check.changed() })
   routing.onSession((news) => {

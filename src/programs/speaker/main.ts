@@ -5,6 +5,7 @@ import { bootMs, systemClock as clock } from '../../lib/clock.ts'
 import { Fault } from '../../lib/fault.ts'
 import type { Log } from '../../lib/log.ts'
 import { supervise } from '../../lib/supervise.ts'
+import { readCpuLimitMillicores } from '../../os/cpu-limit.ts'
 import { macOf } from '../../os/kernel-readings.ts'
 import { registerClientMetrics } from '../daemon/client-metrics.ts'
 import { type DaemonBase, DEFAULT_NAMESPACE, openDaemon, runUntilStopped, type Startable } from '../daemon/daemon.ts'
@@ -37,7 +38,7 @@ import { isUnheard } from './routers/first-sessions.ts'
 import { openPeering, peeringFlags } from './routers/open-peering.ts'
 import { Speaker } from './speaker.ts'
 
-/** Runs until SIGTERM or SIGINT, then withdraws all announcements. Throws Fault for a wrong flag or a port in use. */
+/** Runs until SIGTERM or SIGINT, then withdraws all announcements. Throws Fault for a wrong flag, or if the port of the memberlist is in use. */
 export async function main(flags: SpeakerFlags, warnings: readonly string[]): Promise<void> {
   if (flags['node-name'] === '')
     throw new Fault({ code: 'noNodeName' }, 'the speaker has to know its Node: give --node-name or METALLB_NODE_NAME')
@@ -122,7 +123,8 @@ type Configured = SpeakerEnvironment & Settings
 /** Reads the files that a speaker needs besides its credentials. */
 async function readSettings(flags: SpeakerFlags, log: Log): Promise<Settings> {
   const excludeInterfaces = await readExcludedInterfaces()
-  return { excludeInterfaces, config: await readRingConfig(flags, process.env, { log }) }
+  const cpuLimitMillicores = readCpuLimitMillicores()
+  return { excludeInterfaces, config: await readRingConfig(flags, process.env, { cpuLimitMillicores, log }) }
 }
 
 async function openParts(flags: SpeakerFlags, environment: Configured, log: Log): Promise<Reported> {

@@ -148,50 +148,12 @@ have any name. So a repository is ours only if it has metallb-ts in its name, or
 {{ .Values.speaker.secretName | default (printf "%s-memberlist" (include "metallb.fullname" .)) }}
 {{- end }}
 
-{{/* One port for both programs. Older versions of MetalLB's chart had two other names for it. */}}
-{{- define "metallb.metricsPort" -}}
-{{- .Values.prometheus.secureMetricsPort | default (.Values.speaker.prometheus).metricsPort | default .Values.prometheus.metricsPort | int }}
-{{- end }}
-
-{{- define "metallb.metricsScheme" -}}
-{{- if or .Values.prometheus.secureMetricsPort (eq (include "metallb.metricsPort" .) "9120") }}https{{ else }}http{{ end }}
-{{- end }}
-
-{{/*
-The ports for metrics by their names. MetalLB calls its port `monitoring` up to 0.15 and `metricshttps` since 0.16, and
-monitors and NetworkPolicies select by name. Kubernetes allows one name for a port, so controller and speaker open two.
-*/}}
-{{- define "metallb.metricsPorts" -}}
-{{- $port := include "metallb.metricsPort" . | int }}
-{{- if eq (include "metallb.metricsScheme" .) "https" -}}
-{monitoring: {{ include "metallb.securePort" . }}, metricshttps: {{ $port }}}
-{{- else -}}
-{monitoring: {{ $port }}, metricshttps: {{ include "metallb.securePort" . }}}
-{{- end }}
-{{- end }}
-
-{{/* The second of these ports. It serves HTTPS, so that nobody gets plain HTTP without asking for it. */}}
-{{- define "metallb.securePort" -}}
-{{- eq (include "metallb.metricsPort" .) "9120" | ternary 7472 9120 }}
-{{- end }}
-
-{{/* The name of the port that the chart's own monitors read. */}}
-{{- define "metallb.metricsPortName" -}}
-{{- and (ne (last .) "fleet") (eq (include "metallb.metricsScheme" (first .)) "https") | ternary "metricshttps" "monitoring" }}
-{{- end }}
-
-{{/* A program serves both probes on one port. */}}
-{{- define "metallb.healthPort" -}}
-{{- $own := get (first .).Values (last .) }}
-{{- $own.livenessProbe.port | default $own.readinessProbe.port | default 17472 }}
-{{- end }}
-
 {{/* The flags that all programs have, and --lb-class. */}}
 {{- define "metallb.args" -}}
 {{- $ := first . }}
 {{- $own := get $.Values (last .) -}}
 - --port={{ include "metallb.metricsPort" $ }}
-{{- if ne (last .) "fleet" }}
+{{- if and (ne (last .) "fleet") (include "metallb.securePort" $) }}
 - --secure-port={{ include "metallb.securePort" $ }}
 {{- end }}
 - --log-level={{ $own.logLevel }}

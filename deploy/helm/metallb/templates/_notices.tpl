@@ -1,6 +1,6 @@
 {{/*
 SPDX-License-Identifier: Apache-2.0
-What the chart says about values that it accepts but does not use. The notes and `helm template` show it.
+What the chart says about values that it accepts but does not use, or that have a side effect. The notes and `helm template` show it.
 */}}
 
 {{/* One line for each key that the schema does not name. Takes a section of the values, its known keys, and its path. */}}
@@ -15,6 +15,22 @@ What the chart says about values that it accepts but does not use. The notes and
 {{- include "metallb.unknownKeys" (list $value $inner (print $path ".")) }}
 {{- else if and $inner $value }}
 {{ $path }} has no effect: the chart expects a section with keys there.
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* One line if the speaker's CPU limit is below the lowest that is tested with the fast failure detector. */}}
+{{- define "metallb.cpuLimitNotice" -}}
+{{- with (.Values.speaker.resources.limits).cpu }}
+{{- $limit := toString . }}
+{{- $millicores := hasSuffix "m" $limit | ternary (trimSuffix "m" $limit | float64) (mulf (float64 $limit) 1000) }}
+{{- if and $.Values.speaker.enabled (gt $millicores 0.0) (lt $millicores 100.0) }}
+{{- $interval := toString $.Values.speaker.failureDetector.interval | default (include "metallb.speakerFlag" (list $ "l2-watch-interval")) }}
+speaker.resources.limits.cpu is {{ $limit }}, below the 100m with which the failover is tested. {{ if $interval -}}
+A speaker that is throttled for four times speaker.failureDetector.interval loses its addresses
+{{- else -}}
+A failed node is detected after 4 s instead of 0.4 s, so that throttling does not move addresses
+{{- end }}. Raise or remove the limit (docs/guides/layer2.md).
 {{- end }}
 {{- end }}
 {{- end }}
@@ -72,5 +88,7 @@ image.tag has no effect: it names a version of MetalLB.
 {{- end }}
 {{- end }}
 {{- end }}
+{{- include "metallb.portNotices" . }}
+{{- include "metallb.cpuLimitNotice" . }}
 {{- include "metallb.unknownKeys" (list .Values.AsMap (.Files.Get "files/keys.yaml" | fromYaml) "") }}
 {{- end }}

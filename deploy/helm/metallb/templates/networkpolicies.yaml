@@ -16,7 +16,9 @@ spec:
   ingress: # from anywhere: the API server and the kubelet are no Pods
     - ports:
         - {port: {{ include "metallb.metricsPort" . }}}
-        - {port: {{ include "metallb.securePort" . }}}
+        {{- with include "metallb.securePort" . }}
+        - {port: {{ . }}}
+        {{- end }}
         - {port: 9443}
         - {port: {{ include "metallb.healthPort" (list . "controller") }}}
   egress:

@@ -1,4 +1,5 @@
 {{- include "metallb.defaults" . }}
+{{- include "metallb.validatePorts" . }}
 {{- if .Values.speaker.enabled }}
 {{- $speaker := list . "speaker" }}
 {{- $connections := include "metallb.connections" . }}
@@ -57,6 +58,12 @@ spec:
             {{- if .wanConfig }}
             - --ml-wan-config
             {{- end }}
+            {{- if ne (toString .failureDetector.interval) "" }}
+            - --l2-watch-interval={{ .failureDetector.interval }}
+            {{- end }}
+            {{- with .failureDetector.port }}
+            - --l2-watch-port={{ int . }}
+            {{- end }}
             {{- if .ignoreExcludeLB }}
             - --ignore-exclude-lb
             {{- end }}
@@ -109,7 +116,7 @@ spec:
             {{- if .memberlist.enabled }}
             - {name: memberlist-tcp, containerPort: {{ .memberlist.mlBindPort }}}
             - {name: memberlist-udp, containerPort: {{ .memberlist.mlBindPort }}, protocol: UDP}
-            - {name: l2-watch, containerPort: 7947, protocol: UDP}
+            {{- /* The failure detector's port is not declared: the scheduler would keep the speaker off a node where a Pod has it. */}}
             {{- end }}
           {{- include "metallb.probe" (list $ "speaker" "liveness") | nindent 10 }}
           {{- include "metallb.probe" (list $ "speaker" "readiness") | nindent 10 }}

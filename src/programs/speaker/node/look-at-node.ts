@@ -8,8 +8,8 @@ import { listRequiredInterfaces, listUnusableInterfaces } from '../layer2/unusab
 import { decodeMetadata } from '../ring/ring-metadata.ts'
 import { type Companion, type NodeScene, nodeFindings } from './node-findings.ts'
 
-/** Returns what is wrong with this node now. */
-export function lookAtNode(parts: Reported): readonly Finding[] {
+/** Returns what is wrong with this node now. `listenerConflicts` has a message for each TCP port that is in use. */
+export function lookAtNode(parts: Reported, listenerConflicts: readonly string[]): readonly Finding[] {
   const { speaker, responder, membership, routing, links, excludeInterfaces } = parts
   const { node, configuration } = speaker.view
   const local = [...localLinks(links.list(), excludeInterfaces).values()]
@@ -30,6 +30,7 @@ export function lookAtNode(parts: Reported): readonly Finding[] {
     },
     bgpConflicts: routing.readings.conflicts?.() ?? new Map(),
     bgpConflictCheckFailure: routing.readings.conflictCheckFailure?.() ?? null,
+    portConflicts: [...listenerConflicts, ...(membership?.portConflicts ?? [])],
   })
 }
 

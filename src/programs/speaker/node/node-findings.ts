@@ -54,6 +54,8 @@ export type NodeScene = Readonly<{
   bgpConflicts: ReadonlyMap<string, string>
   /** Why the speaker cannot check for such sessions; null if it can. */
   bgpConflictCheckFailure: string | null
+  /** One message for each port of the speaker that another program uses. */
+  portConflicts?: readonly string[]
 }>
 
 /** What the kernel tells about this network namespace. */
@@ -75,6 +77,7 @@ const FLAWS: readonly (readonly [NodeCode, (scene: NodeScene) => NodeFlaw | null
   ['bgpSessionConflict', findBgpSessionConflict],
   ['bgpSessionsNotChecked', ({ bgpConflictCheckFailure: message }) => (message === null ? null : { message })],
   ['interfaceMissing', (scene) => checkUnusableInterfaces(scene) ?? interfaceMissing(scene)],
+  ['portInUse', describePortConflicts],
   ['noCarrier', noCarrier],
   ['poolOutsideNetworks', poolOutsideNetworks],
   ['poolInsideNetwork', poolInsideNetwork],
@@ -173,6 +176,10 @@ function checkUnusableInterfaces({ node, model, links, unusable = [] }: NodeScen
   const ads = list([...new Set(blocked.map(({ ad }) => ad))])
   const reasons = describeUnusable(blocked.map(({ cause }) => cause))
   return { message: `this node cannot answer ${protocols} for L2Advertisement ${ads}: ${reasons}` }
+}
+
+function describePortConflicts({ portConflicts = [] }: NodeScene): NodeFlaw | null {
+  return portConflicts.length === 0 ? null : { message: portConflicts.join('; ') }
 }
 
 function interfaceMissing({ node, model, links }: NodeScene): NodeFlaw | null {

@@ -80,6 +80,8 @@ export type OpenMembership = Membership &
     ring: Ring
     config: RingConfig
     linkMonitor: Pick<LinkMonitor, 'isDetectionSuspended'>
+    /** Has a message if the failure detector is off because another program uses its port. */
+    portConflicts: readonly string[]
     /** Null: a node that comes back takes its addresses at once. */
     failback: Failback | null
     /** The listener gets the Events about Services, which are otherwise logged. */
@@ -104,8 +106,10 @@ export async function openMembership(options: MembershipOptions): Promise<OpenMe
     failback?.refuted()
     responder.announceAgain()
   }
+  const portConflicts: string[] = []
+  const hooks = { onRefuted, onPortConflict: (message: string) => portConflicts.push(message) }
   const late = { nodes: () => nodes, hosts: () => hosts, linkMonitor: () => linkMonitor }
-  const { ring, gossip } = await openRing(options, { ...surroundings, ...late, reflex, onRefuted })
+  const { ring, gossip } = await openRing(options, { ...surroundings, ...late, ...hooks, reflex })
   const failback = openFailback(ring, { node, clock, failback: options.failback ?? 0 })
   // It subscribes to the links first, so that failure detection is suspended before anything else reacts to an outage.
   const linkMonitor: LinkMonitor = new LinkMonitor({
@@ -193,6 +197,7 @@ export async function openMembership(options: MembershipOptions): Promise<OpenMe
     ring,
     config,
     linkMonitor,
+    portConflicts,
     failback,
     claims: lookout,
     onChange(listener) {
@@ -254,6 +259,7 @@ type Around = Surroundings &
     hosts(): ReadonlySet<string>
     linkMonitor(): LinkMonitor
     onRefuted(): void
+    onPortConflict(message: string): void
   }>
 
 /** `gossip` returns the current session, which a node name conflict replaces. */
@@ -319,7 +325,7 @@ function randomStart(random: () => number): string {
 
 function openWatches(
   { config: { watch, bind, key }, log }: MembershipOptions,
-  { reflex, random }: Around,
+  { reflex, random, onPortConflict }: Around,
   own: WatchHooks & Readonly<{ start: string }>,
 ): Watches | null {
   if (!watch || !reflex) return null
@@ -338,6 +344,12 @@ function openWatches(
   } catch (thrown) {
     reflex.close()
     if (!(thrown instanceof Fault)) throw thrown
+    if (thrown.kind.code === 'addressInUse') {
+      const message = `port ${watch.port}/UDP for the failure detector is in use by another program, so a failure of this node is detected seconds later; choose a free port with --l2-watch-port (Helm: speaker.failureDetector.port)`
+      onPortConflict(message)
+      log.warn(message, { code: 'portInUse' })
+      return null
+    }
     log.warn(`speakers are not watched, so that a dead one is noticed in seconds only: ${thrown.message}`)
     return null
   }

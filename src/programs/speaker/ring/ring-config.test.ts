@@ -48,14 +48,16 @@ type World = Readonly<{
   env?: Readonly<Record<string, string>>
   /** Path → text, or an Error if the file cannot be read. */
   files?: Readonly<Record<string, string | Error>>
+  cpuLimitMillicores?: number
 }>
 
-async function read({ argv = MEMBER, env = {}, files = {} }: World) {
+async function read({ argv = MEMBER, env = {}, files = {}, cpuLimitMillicores }: World) {
   const { values } = readFlags(SPEAKER_FLAGS, argv, env)
   const lines: Readonly<{ level: string; msg: string }>[] = []
   const log = createLog('all', (line) => lines.push(JSON.parse(line)))
   const config = await readRingConfig(values, env, {
     files: filesOf(files),
+    cpuLimitMillicores: cpuLimitMillicores ?? null,
     log,
   })
   return { config, lines: lines.map(({ level, msg }) => `${level}: ${msg}`) }
@@ -267,6 +269,29 @@ for (const [name, secret] of [
     const { config, lines } = await read({ argv: [...MEMBER, ...SECRET], files: { [KEY_FILE]: secret } })
     assert.deepEqual(Buffer.from(config?.key ?? []), keyOf(secret))
     assert.deepEqual(lines, [])
+  })
+}
+
+const INTERVALS = [
+  { name: 'a CPU limit of 100m', flags: [], cpuLimitMillicores: 100, intervalMs: 100, warns: false },
+  { name: 'a CPU limit of 25m', flags: [], cpuLimitMillicores: 25, intervalMs: 1000, warns: true },
+  { name: '--ml-wan-config', flags: ['--ml-wan-config'], cpuLimitMillicores: 1000, intervalMs: 1000, warns: false },
+  {
+    name: 'an explicit interval, whatever the limit and the network',
+    flags: ['--ml-wan-config', '--l2-watch-interval=200ms'],
+    cpuLimitMillicores: 25,
+    intervalMs: 200,
+    warns: false,
+  },
+]
+for (const { name, flags, cpuLimitMillicores, intervalMs, warns } of INTERVALS) {
+  test(`readRingConfig: the failure detector's interval is ${intervalMs} ms with ${name}`, async () => {
+    const { config, lines } = await read({ argv: [...MEMBER, ...flags], cpuLimitMillicores })
+    assert.equal(config?.watch?.intervalMs, intervalMs)
+    assert.equal(
+      lines.some((line) => line.startsWith('warn: the CPU limit is 25m')),
+      warns,
+    )
   })
 }
 

@@ -52,6 +52,14 @@ const SECRET = 'secretkey'
 const MOST_BYTES = 65_536
 /** After this number of missed packets of the watch, a speaker is declared dead. */
 const DETECT_MULT = 4
+const DETECTOR_PORT = 7947
+/** Used if the memberlist has the usual port. The fleet controller has 7948. */
+const ALTERNATE_DETECTOR_PORT = 7949
+const DETECTOR_INTERVAL_MS = 100
+/** A failure is then detected after 4 s, about as late as in MetalLB. */
+const SLOW_DETECTOR_INTERVAL_MS = 1000
+/** With a lower CPU limit, the kernel throttles a speaker for longer than the usual detection time. */
+const MIN_FAST_DETECTION_MILLICORES = 100
 
 /**
  * Environment variables that each change one setting of the member list, after the flags and the file. They have the
@@ -66,6 +74,9 @@ export const RING_VARIABLES = [
   { name: 'MEMBERLIST_PROBE_TIMEOUT', field: 'probeTimeoutMs', zero: 'refused' },
 ] as const
 
+/** `cpuLimitMillicores` is the CPU limit of this process; null: there is none. */
+type ReadOptions = Readonly<{ files?: RingFiles; cpuLimitMillicores?: number | null; log: Log }>
+
 /**
  * Returns null if there is no member list, and logs why. As in MetalLB, a member list needs our own address and the
  * labels of the other speakers; in a directory the speakers are found by their Nodes. Throws RingFault for wrong
@@ -74,7 +85,7 @@ export const RING_VARIABLES = [
 export async function readRingConfig(
   flags: RingFlags,
   env: Readonly<Record<string, string | undefined>>,
-  { files = RING_FILES, log }: Readonly<{ files?: RingFiles; log: Log }>,
+  { files = RING_FILES, cpuLimitMillicores = null, log }: ReadOptions,
 ): Promise<RingConfig | null> {
   const isDirectory = flags.manifests !== ''
   const missing = [
@@ -88,12 +99,19 @@ export async function readRingConfig(
     return null
   }
   const bind = { address: addressOf(flags['ml-bindaddr']), port: flags['ml-bindport'] }
-  const watch = watchOf(flags)
+  const isThrottled = cpuLimitMillicores !== null && cpuLimitMillicores < MIN_FAST_DETECTION_MILLICORES
+  const watch = watchOf(flags, isThrottled)
   const { gossip: written, warnings } = await fromFile(flags, files)
   const key = await keyOf(flags['ml-secret-key-path'], files)
   for (const warning of warnings) log.warn(`${RING_FILE} ${warning}`)
   const gossip = withRingVariables(written, env, log)
   if (!key) log.warn('the member list is not encrypted: there is no --ml-secret-key-path (METALLB_ML_SECRET_KEY_PATH)')
+  if (isThrottled && flags['l2-watch-interval'] === null) {
+    const detection = ringDurationText(SLOW_DETECTOR_INTERVAL_MS * DETECT_MULT)
+    log.warn(
+      `the CPU limit is ${cpuLimitMillicores}m, so a failure of this node is detected only after ${detection}; raise the limit to ${MIN_FAST_DETECTION_MILLICORES}m or more for a fast failover`,
+    )
+  }
   return { gossip, bind, key, watch }
 }
 
@@ -167,10 +185,14 @@ async function keyOf(directory: string, files: RingFiles): Promise<Uint8Array | 
   return ringKey(secret)
 }
 
-function watchOf(flags: RingFlags): RingConfig['watch'] {
-  const { 'l2-watch-interval': intervalMs, 'l2-watch-port': port } = flags
+function watchOf(flags: RingFlags, isThrottled: boolean): RingConfig['watch'] {
+  const expectsDelays = isThrottled || flags['ml-wan-config']
+  const intervalMs = flags['l2-watch-interval'] ?? (expectsDelays ? SLOW_DETECTOR_INTERVAL_MS : DETECTOR_INTERVAL_MS)
+  const port =
+    flags['l2-watch-port'] ?? (flags['ml-bindport'] === DETECTOR_PORT ? ALTERNATE_DETECTOR_PORT : DETECTOR_PORT)
   if (intervalMs === 0) return null
-  if (port === flags['ml-bindport']) throw bad(`--l2-watch-port and --ml-bindport are both ${port}: both are UDP`)
+  if (port === flags['ml-bindport'])
+    throw bad(`--l2-watch-port and --ml-bindport are both ${port}: both are UDP; change or remove --l2-watch-port`)
   return { intervalMs, detectMult: DETECT_MULT, port }
 }
 

@@ -1,0 +1,125 @@
+{{/*
+SPDX-License-Identifier: Apache-2.0
+The ports of the programs. Speakers open theirs on the node. A port that MetalLB's chart did not open gives way to the
+values that it had, so that those keep working. Any other collision is refused before the rollout.
+*/}}
+
+{{/* One port for both programs. Older versions of MetalLB's chart had two other names for it. */}}
+{{- define "metallb.metricsPort" -}}
+{{- .Values.prometheus.secureMetricsPort | default (.Values.speaker.prometheus).metricsPort | default .Values.prometheus.metricsPort | int }}
+{{- end }}
+
+{{- define "metallb.metricsScheme" -}}
+{{- if or .Values.prometheus.secureMetricsPort (eq (include "metallb.metricsPort" .) "9120") }}https{{ else }}http{{ end }}
+{{- end }}
+
+{{/*
+The ports for metrics by their names. MetalLB calls its port `monitoring` up to 0.15 and `metricshttps` since 0.16, and
+monitors and NetworkPolicies select by name. Kubernetes allows one name for a port, so controller and speaker open two.
+*/}}
+{{- define "metallb.metricsPorts" -}}
+{{- $isSecure := eq (include "metallb.metricsScheme" .) "https" }}
+{{- $ports := dict ($isSecure | ternary "metricshttps" "monitoring") (include "metallb.metricsPort" . | int) }}
+{{- with include "metallb.securePort" . }}
+{{- $_ := set $ports ($isSecure | ternary "monitoring" "metricshttps") (int .) }}
+{{- end }}
+{{- toYaml $ports }}
+{{- end }}
+
+{{/* The first of the candidates that is not in use. Takes the list of candidates and the list of ports in use. */}}
+{{- define "metallb.firstFreePort" -}}
+{{- $free := list }}
+{{- range first . }}
+{{- if not (has (int .) (last $)) }}{{ $free = append $free (int .) }}{{ end }}
+{{- end }}
+{{- first $free }}
+{{- end }}
+
+{{/* The port of the memberlist, or nothing if there is none. */}}
+{{- define "metallb.memberlistPort" -}}
+{{- if and .Values.speaker.enabled .Values.speaker.memberlist.enabled }}{{ int .Values.speaker.memberlist.mlBindPort }}{{ end }}
+{{- end }}
+
+{{/* The second port for metrics, or nothing. It serves HTTPS, so that nobody gets plain HTTP without asking for it. */}}
+{{- define "metallb.securePort" -}}
+{{- $configured := .Values.prometheus.secondaryMetricsPort }}
+{{- if kindIs "invalid" $configured }}
+{{- $inUse := list (include "metallb.metricsPort" . | int) (include "metallb.memberlistPort" . | int) }}
+{{- range list "controller" "speaker" }}
+{{- $inUse = append $inUse (include "metallb.healthPort" (list $ .) | int) }}
+{{- end }}
+{{- include "metallb.firstFreePort" (list (list 9120 7472 9121 9122 9123) $inUse) }}
+{{- else if $configured }}
+{{- int $configured }}
+{{- end }}
+{{- end }}
+
+{{/* The name of the port that the chart's own monitors read. */}}
+{{- define "metallb.metricsPortName" -}}
+{{- and (ne (last .) "fleet") (eq (include "metallb.metricsScheme" (first .)) "https") | ternary "metricshttps" "monitoring" }}
+{{- end }}
+
+{{/*
+A program serves both probes on one port. MetalLB up to 0.15 served them on the port for metrics, so values may name
+that port here. Takes the context and the component.
+*/}}
+{{- define "metallb.healthPort" -}}
+{{- $ := first . }}
+{{- $own := get $.Values (last .) }}
+{{- $inUse := list (include "metallb.metricsPort" $ | int) }}
+{{- if eq (last .) "speaker" }}{{ $inUse = append $inUse (include "metallb.memberlistPort" $ | int) }}{{ end }}
+{{- $configured := $own.livenessProbe.port | default $own.readinessProbe.port | default 17472 }}
+{{- include "metallb.firstFreePort" (list (list $configured 17472 17475 17476) $inUse) }}
+{{- end }}
+
+{{/* The last value of a flag in speaker.extraArgs, or nothing. Takes the context and the name of the flag. */}}
+{{- define "metallb.speakerFlag" -}}
+{{- $args := (first .).Values.speaker.extraArgs | join " " }}
+{{- regexFindAll (printf "(^| )--?%s[= ][^ ]+" (last .)) $args -1 | last | default "" | replace "=" " " | splitList " " | last }}
+{{- end }}
+
+{{/* Fails if two listeners of a speaker or of a controller would have the same port. */}}
+{{- define "metallb.validatePorts" -}}
+{{- $tcp := dict
+  "prometheus.metricsPort" (include "metallb.metricsPort" .)
+  "prometheus.secondaryMetricsPort" (include "metallb.securePort" .)
+  "speaker.livenessProbe.port" (include "metallb.healthPort" (list . "speaker"))
+  "speaker.memberlist.mlBindPort" (include "metallb.memberlistPort" .)
+}}
+{{- $udp := dict
+  "--l2-watch-port in speaker.extraArgs" (empty .Values.speaker.failureDetector.port | ternary (include "metallb.speakerFlag" (list . "l2-watch-port")) "")
+  "speaker.failureDetector.port" .Values.speaker.failureDetector.port
+  "speaker.memberlist.mlBindPort" (include "metallb.speakerFlag" (list . "ml-bindport") | default (include "metallb.memberlistPort" .))
+}}
+{{- $controller := dict
+  "controller.livenessProbe.port" (include "metallb.healthPort" (list . "controller"))
+  "prometheus.secondaryMetricsPort" (include "metallb.securePort" .)
+  "the port of the webhooks" 9443
+}}
+{{- range list $tcp $udp $controller }}
+{{- $owners := dict }}
+{{- range $name, $value := . }}
+{{- $port := int $value | toString }}
+{{- if and $value (hasKey $owners $port) }}
+{{- fail (printf "%s and %s are both %s, but each needs its own port. Change one of them" (get $owners $port) $name $port) }}
+{{- end }}
+{{- $_ := set $owners $port $name }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* One line for each port that gave way to another one, because firewalls and monitors may have to follow. */}}
+{{- define "metallb.portNotices" -}}
+{{- $usesDefaultPort := not (or .Values.speaker.failureDetector.port (include "metallb.speakerFlag" (list . "l2-watch-port"))) }}
+{{- if and (eq (include "metallb.memberlistPort" .) "7947") $usesDefaultPort }}
+speaker.memberlist.mlBindPort is 7947, so the failure detector uses port 7949/UDP. Open it between the nodes, or set speaker.failureDetector.port.
+{{- end }}
+{{- range include "metallb.components" . | fromYamlArray }}
+{{- $own := get $.Values . }}
+{{- $configured := $own.livenessProbe.port | default $own.readinessProbe.port | default 17472 | int }}
+{{- $used := include "metallb.healthPort" (list $ .) | int }}
+{{- if ne $configured $used }}
+{{ . }}.livenessProbe.port is {{ $used }} instead of {{ $configured }}, which another value uses.
+{{- end }}
+{{- end }}
+{{- end }}

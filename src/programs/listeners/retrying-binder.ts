@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Binds the TCP ports that a speaker does not need in order to announce: those for health probes and metrics. */
+import type { Server } from 'node:http'
+import { type Clock, sleep } from '../../lib/clock.ts'
+import { Fault } from '../../lib/fault.ts'
+import type { Log } from '../../lib/log.ts'
+import { supervise } from '../../lib/supervise.ts'
+import { type Listener, listen } from './listen.ts'
+
+const RETRY_MS = 5000
+
+/** A TCP port to listen on. Without `host`, all addresses are bound. */
+export type PortRequest = Readonly<{
+  port: number
+  host?: string | undefined
+  flag: keyof typeof PURPOSES
+}>
+
+/** Starts a server on a port. Throws Fault `taken` or `system`. */
+export type Bind = (server: Server, request: PortRequest) => Promise<Listener>
+
+/** By flag: what the port serves, and what a user needs to know if it is in use. */
+const PURPOSES = {
+  'health-probe-port': {
+    name: 'health probes',
+    effect: 'a kubelet will restart this speaker',
+    chartValue: 'speaker.livenessProbe.port',
+  },
+  port: { name: 'metrics', effect: 'metrics are not served there', chartValue: 'prometheus.metricsPort' },
+  'secure-port': {
+    name: 'metrics',
+    effect: 'metrics are not served there',
+    chartValue: 'prometheus.secondaryMetricsPort',
+  },
+} as const
+
+/** Binds the port, and throws Fault `taken` if it is in use. */
+export async function bindOnce(server: Server, { port, host, flag }: PortRequest): Promise<Listener> {
+  return await listen(server, { port, ...(host !== undefined && { host }) }, `port ${port} for ${PURPOSES[flag].name}`)
+}
+
+/**
+ * A speaker shares the ports of its node with every other program there. If one is in use, the speaker reports the
+ * conflict, keeps announcing, and binds the port as soon as it is free.
+ */
+export class RetryingBinder {
+  readonly #clock: Clock
+  readonly #log: Log
+  readonly #conflicts = new Map<PortRequest, string>()
+
+  constructor(clock: Clock, log: Log) {
+    this.#clock = clock
+    this.#log = log
+  }
+
+  /** Returns one message for each port that is still in use by another program. */
+  conflicts(): readonly string[] {
+    return [...this.#conflicts.values()]
+  }
+
+  /** Resolves after the first attempt, also if the port is in use. Throws Fault `system` for any other error. */
+  async bind(server: Server, request: PortRequest): Promise<Listener> {
+    try {
+      return await bindOnce(server, request)
+    } catch (thrown) {
+      if (!(thrown instanceof Fault) || thrown.kind.code !== 'taken') throw thrown
+    }
+    const { port, flag } = request
+    const { name, effect, chartValue } = PURPOSES[flag]
+    const message = `port ${port}/TCP for ${name} is in use by another program, so ${effect}; choose a free port with --${flag} (Helm: ${chartValue})`
+    this.#conflicts.set(request, message)
+    this.#log.warn(message, { code: 'portInUse' })
+    const closing = new AbortController()
+    const bound = this.#retry(server, request, closing.signal)
+    supervise('binding a port', bound)
+    const close = async () => {
+      closing.abort()
+      await (await bound)?.close()
+    }
+    return { port, close }
+  }
+
+  async #retry(server: Server, request: PortRequest, signal: AbortSignal): Promise<Listener | null> {
+    for (;;) {
+      await sleep(this.#clock, RETRY_MS, signal)
+      if (signal.aborted) return null
+      try {
+        const listener = await bindOnce(server, request)
+        this.#conflicts.delete(request)
+        this.#log.info(`port ${request.port}/TCP is free again, and now serves ${PURPOSES[request.flag].name}`)
+        return listener
+      } catch (thrown) {
+        if (!(thrown instanceof Fault)) throw thrown
+      }
+    }
+  }
+}
