@@ -8,7 +8,7 @@ import { planBgp } from '../../src/plan/bgp.ts'
 import { planL2 } from '../../src/plan/l2.ts'
 import { reportsBgp } from '../../src/plan/reporter.ts'
 import type { World } from '../../src/plan/world.ts'
-import { WRITES_PER_SECOND, writesPerSecond } from '../../src/programs/daemon/status-budget.ts'
+import { WRITES_PER_SECOND } from '../../src/programs/daemon/status-budget.ts'
 import { Reports } from '../../src/programs/speaker/status/reports.ts'
 import { Sampling } from '../../src/programs/speaker/status/sampling.ts'
 import { BGP_STATUS, bgpAnswerOf } from '../../src/programs/speaker/status/status-forms.ts'
@@ -55,7 +55,6 @@ class Cluster {
         links: new SimLinks([]),
         excludeInterfaces: [],
         ring: () => this.world.speakers,
-        nodes: () => this.world.model.nodes.size,
         reportsBgp: (key) => this.#reports(name, key),
         whySilent: () => null,
         otherSender: () => null,
@@ -167,19 +166,30 @@ test('a small cluster has an object for each Service and node, as MetalLB does',
 })
 
 for (const nodes of [3, 10]) {
-  test(`${nodes} nodes have written the status objects and events of 2,000 new Services after 15 s`, async () => {
+  test(`${nodes} nodes have written the status objects and events of 2,000 new Services after 80 s, at the rate of any cluster`, async () => {
     const plan = clusterOf(nodes, 2000)
     const cluster = new Cluster(plan)
     await cluster.start(...plan.names)
     await cluster.pass(MINUTES_MS)
     cluster.changes(world({ nodes: plan.names.map((name) => node(name)), l2: [l2Ad(plan.names)] }))
-    await cluster.pass(15_000)
+    await cluster.pass(80_000)
     assert.equal(cluster.store.of('ServiceL2Status').filter(({ hasStatus }) => hasStatus).length, 2000)
     assert.equal(await cluster.pass(MINUTES_MS), 0)
-    assert.ok(cluster.store.mostInSecond <= writesPerSecond(nodes), `${cluster.store.mostInSecond} in a second`)
+    assert.ok(cluster.store.mostInSecond <= WRITES_PER_SECOND, `${cluster.store.mostInSecond} in a second`)
     await cluster.stop()
   })
 }
+
+test('Reports: the speakers write nothing in the second after they have announced 2,000 Services', async () => {
+  const plan = clusterOf(3, 2000)
+  const cluster = new Cluster(plan)
+  await cluster.start(...plan.names)
+  await cluster.pass(MINUTES_MS)
+  cluster.changes(plan.there)
+  assert.equal(await cluster.pass(999), 0)
+  assert.ok((await cluster.pass(1000)) > WRITES_PER_SECOND / 2)
+  await cluster.stop()
+})
 
 test('of three hundred nodes one is drained: it says so at once, though it has a turn to write every 4 s', async () => {
   const plan = clusterOf(300, 3000)
