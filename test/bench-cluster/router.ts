@@ -32,9 +32,9 @@ export type Told = Readonly<{
 
 export class Router {
   readonly #process: ChildProcess
-  readonly #control: BirdControl
+  readonly #control: Pick<BirdControl, 'ask' | 'close'>
 
-  constructor(process: ChildProcess, control: BirdControl) {
+  constructor(process: ChildProcess, control: Pick<BirdControl, 'ask' | 'close'>) {
     this.#process = process
     this.#control = control
   }
@@ -44,17 +44,7 @@ export class Router {
     const directory = scratchDirectory('router')
     const [config, socket] = [join(directory, 'bird.conf'), join(directory, 'bird.ctl')]
     writeFileSync(config, configOf(sessions))
-    const begin = `read go && exec bird -f -c ${config} -s ${socket}`
-    const [program = '', ...rest] = bound(['unshare', '--net', 'sh', '-c', begin])
-    const router = spawn(program, rest, { stdio: ['pipe', 'ignore', 'inherit'] })
-    const pid = String(await unshared(router.pid ?? 0))
-    if (await isTaken()) await makeLink() // by an earlier run, with whose namespace it went
-    await run(['ip', 'link', 'set', LINK, 'netns', pid])
-    const inside = ['nsenter', '-t', pid, '-n']
-    for (const address of new Set(sessions.map(({ router: own }) => own)))
-      await run([...inside, 'ip', 'address', 'add', `${address}/24`, 'dev', LINK])
-    await run([...inside, 'ip', 'link', 'set', LINK, 'up'])
-    router.stdin?.write('go\n')
+    const router = await spawnRouter(`bird -f -c ${config} -s ${socket}`, sessions)
     return new Router(router, await answering(socket))
   }
 
@@ -105,6 +95,22 @@ export class Router {
     this.#process.kill()
     await once(this.#process, 'exit')
   }
+}
+
+/** Runs a shell command in a network namespace of its own, which gets the link's other end and the routers' addresses. */
+export async function spawnRouter(command: string, sessions: readonly Ends[]): Promise<ChildProcess> {
+  const begin = `read go && exec ${command}`
+  const [program = '', ...rest] = bound(['unshare', '--net', 'sh', '-c', begin])
+  const router = spawn(program, rest, { stdio: ['pipe', 'ignore', 'inherit'] })
+  const pid = String(await unshared(router.pid ?? 0))
+  if (await isTaken()) await makeLink() // by an earlier run, with whose namespace it went
+  await run(['ip', 'link', 'set', LINK, 'netns', pid])
+  const inside = ['nsenter', '-t', pid, '-n']
+  for (const address of new Set(sessions.map(({ router: own }) => own)))
+    await run([...inside, 'ip', 'address', 'add', `${address}/24`, 'dev', LINK])
+  await run([...inside, 'ip', 'link', 'set', LINK, 'up'])
+  router.stdin?.write('go\n')
+  return router
 }
 
 function configOf(sessions: readonly Ends[]): string {

@@ -77,17 +77,19 @@ export type SpeakerPlan = Readonly<{
   address?: string
   /** For metrics; each speaker of a namespace has its own. */
   port?: number
+  /** The Pod exists already, because an earlier speaker ran in it. */
+  hasPod?: boolean
 }>
 
 /** Starts a node's speaker likewise, with NET_RAW as its one capability; resolves when it announces what it should. */
 export async function startSpeaker(
   scene: Scene,
   within: readonly string[] = [],
-  { node = NODE, address = ADDRESS, port = CONTROLLER_PORT + 1 }: SpeakerPlan = {},
+  { node = NODE, address = ADDRESS, port = CONTROLLER_PORT + 1, hasPod = false }: SpeakerPlan = {},
 ): Promise<ClusterProgram> {
   const narrow = ['setpriv', '--bounding-set', '-all,+net_raw', '--inh-caps', '-all,+net_raw']
   const pod: Pod = { program: 'speaker', name: `speaker-${node}`, node, address }
-  await createPod(scene.server, pod)
+  if (!hasPod) await createPod(scene.server, pod)
   const speaker = await start(scene, { pod, port, within: [...within, ...narrow] })
   await speaker.said('ready')
   return speaker

@@ -4,7 +4,6 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { AuditEvent } from '../../lab/cluster/audit.ts'
 import { metallb } from '../../lab/cluster/objects.ts'
 import { run } from '../../lab/command.ts'
-import { WRITES_PER_SECOND_OF_FEW } from '../../src/programs/daemon/status-budget.ts'
 import type { Figure } from '../bench/figure.ts'
 import { Assignments } from './assignments.ts'
 import { allAssigned, createEndpoints, createServices, NODE } from './churn.ts'
@@ -13,8 +12,6 @@ import { OWN_ASN, ROUTER_ASN, Router } from './router.ts'
 import { makeScene, type Scene, startController, startSpeaker } from './scene.ts'
 
 const MANY = 2000
-/** The rate of a small cluster, and a quarter more for late requests, as in a large one. */
-const MOST_IN_SECOND = 1.25 * WRITES_PER_SECOND_OF_FEW
 const NODES = { [NODE]: '192.168.1.11', 'node-2': '192.168.1.12', 'node-3': '192.168.1.13' }
 const ROUTER = '192.168.1.1'
 const SPEAKER = 'system:serviceaccount:metallb-system:speaker'
@@ -69,7 +66,7 @@ async function measure(scene: Scene, assignments: Assignments, router: Router): 
   const name = `${MANY.toLocaleString('en-US')} Services advertised by BGP on three nodes`
   return [
     { name: `${name}: writes by speakers`, value: writes.length, unit: '', bound: 3 * MANY },
-    { name: `${name}: most writes in a second`, value: mostInSecond(writes), unit: '', bound: MOST_IN_SECOND },
+    { name: `${name}: most writes in a second`, value: mostInSecond(writes), unit: '', bound: 100 },
     { name: `${name}: time until all is written`, value: tookMs / 1000, unit: 's', bound: null },
     { name: `${name}: API server, meanwhile`, value: 100 * busy, unit: '% of a core', bound: null },
   ]

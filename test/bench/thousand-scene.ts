@@ -136,13 +136,13 @@ async function podMoves(api: PlayedApi, nth: number): Promise<void> {
   api.slice('MODIFIED', { ...slice(2 * SERVICES + (nth % 50)), endpoints: slice(nth).endpoints })
 }
 
-/** The time until the speaker has written all about its third of 2,000 new Services. */
+/** The time until the speaker has written all about its third of 300 new Services. */
 async function writing({ api, speaker }: Cluster): Promise<number> {
   const [startMs, before] = [performance.now(), api.writes]
-  for (let index = 0; index < 2000; index++) api.service('ADDED', service(index))
-  for (let index = 0; index < 2000; index++) api.slice('ADDED', slice(index))
+  for (let index = 0; index < 300; index++) api.service('ADDED', service(index))
+  for (let index = 0; index < 300; index++) api.slice('ADDED', slice(index))
   // Two requests for each status object, and the events.
-  const isDone = () => api.writes - before > 1200 && performance.now() - api.writtenMs > 500
+  const isDone = () => api.writes - before > 180 && performance.now() - api.writtenMs > 500
   await until(
     () => isDone() || undefined,
     () => `There were ${api.writes} writes. ${speaker.describe()}`,

@@ -21,7 +21,7 @@ export async function bench(): Promise<readonly Figure[]> {
     ratio('a speaker is replaced, against one event of a bare reader', { ...replaced, besideMs: slice.besideMs }, 170),
     ratio('a speaker is replaced, 10,000 Services against none', replaced, 2),
     { name: `${NAME}: speaker with 10,000 Services, RSS`, value: residentMb, unit: 'MB', bound: 120 },
-    { name: '3 nodes: status objects and events of 2,000 new Services', value: writtenMs / 1000, unit: 's', bound: 15 },
+    { name: '3 nodes: status objects and events of 300 new Services', value: writtenMs / 1000, unit: 's', bound: 15 },
   ]
 }
 

@@ -166,13 +166,13 @@ test('a small cluster has an object for each Service and node, as MetalLB does',
 })
 
 for (const nodes of [3, 10]) {
-  test(`${nodes} nodes have written the status objects and events of 2,000 new Services after 80 s, at the rate of any cluster`, async () => {
+  test(`${nodes} nodes have written the status objects and events of 2,000 new Services after 90 s, at the rate of any cluster`, async () => {
     const plan = clusterOf(nodes, 2000)
     const cluster = new Cluster(plan)
     await cluster.start(...plan.names)
     await cluster.pass(MINUTES_MS)
     cluster.changes(world({ nodes: plan.names.map((name) => node(name)), l2: [l2Ad(plan.names)] }))
-    await cluster.pass(80_000)
+    await cluster.pass(90_000)
     assert.equal(cluster.store.of('ServiceL2Status').filter(({ hasStatus }) => hasStatus).length, 2000)
     assert.equal(await cluster.pass(MINUTES_MS), 0)
     assert.ok(cluster.store.mostInSecond <= WRITES_PER_SECOND, `${cluster.store.mostInSecond} in a second`)

@@ -2,22 +2,17 @@
 /** What may be written to the API server about announcements, by all together, whatever the number of nodes and Services. */
 
 /**
- * Status objects and events of a large cluster, with every request counted. Some are late on a busy machine, and come
+ * Status objects and events of all speakers, with every request counted. Some are late on a busy machine, and come
  * together with the next ones: an API server still gets fewer than a hundred in any second.
+ *
+ * Small clusters get no higher rate. A write costs the API server a few milliseconds of CPU time, so 500 a second
+ * saturate a control plane of two cores, and allocation then waits (test/bench-cluster/convergence.bench.ts).
  */
 export const WRITES_PER_SECOND = 80
-/** The same with up to FEW_NODES, whose API server has little else to do. */
-export const WRITES_PER_SECOND_OF_FEW = 500
-const FEW_NODES = 10
-
-/** Requests a second of all speakers together. The rate falls with the number of Nodes, and is the lowest from 63 on. */
-export function writesPerSecond(nodes: number): number {
-  return Math.max(WRITES_PER_SECOND, Math.floor((WRITES_PER_SECOND_OF_FEW * FEW_NODES) / Math.max(FEW_NODES, nodes)))
-}
 
 /**
- * Conditions `metallb.io/Announced` that the leading controller writes, each with an event. With what the speakers of a
- * large cluster write, these are at most a hundred requests.
+ * Conditions `metallb.io/Announced` that the leading controller writes, each with an event. With what speakers write,
+ * these are at most a hundred requests.
  */
 export const CONDITIONS_PER_SECOND = 10
 /**

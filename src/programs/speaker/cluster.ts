@@ -162,7 +162,6 @@ function openReports(parts: Reported, { kube, flags, ...place }: Told): Reports 
     links,
     excludeInterfaces,
     ring: () => view.members(),
-    nodes: () => view.configuration.model?.nodes.size ?? Number.POSITIVE_INFINITY,
     reportsBgp: (service) => view.reportsBgp(service),
     otherSender: (service) => view.otherSender(service),
     whySilent: view.whySilent,

@@ -6,7 +6,7 @@ export type PaceOptions = Readonly<{
   node: string
   /** Nodes with a live speaker, which share the rate. */
   ring(): ReadonlySet<string>
-  /** Turns of all speakers together; without it, the writes of a large cluster. */
+  /** Turns of all speakers together; without it, the rate of status writes. */
   perSecond?(): number
   /** Resolves when the receiver can be reached. Without it, it always can. */
   reachable?(): Promise<void>

@@ -27,7 +27,6 @@ import type { EventWrite, ObjectSource } from '../../../lib/object.ts'
 import type { Problem } from '../../../lib/problem.ts'
 import type { Surrounding } from '../../../model/network.ts'
 import { namesOf } from '../../../model/wording.ts'
-import { writesPerSecond } from '../../daemon/status-budget.ts'
 import { Writer } from '../../daemon/writer.ts'
 import type { SpeakerObserver } from '../planned.ts'
 import type { PeerReadings } from '../routers/peers-readings.ts'
@@ -46,6 +45,7 @@ import { openSessionStateApi } from './session-state-api.ts'
 import { SessionStates } from './session-states.ts'
 import { Silences } from './silences.ts'
 import { BGP_STATUS, type BgpAnswer, L2_STATUS, type L2Answer } from './status-forms.ts'
+import { WriteHoldOff } from './write-hold-off.ts'
 
 export type ReportsOptions = Readonly<{
   api: KubeApi
@@ -55,8 +55,6 @@ export type ReportsOptions = Readonly<{
   excludeInterfaces: readonly NamePattern[]
   /** Nodes with a live speaker. They share the rate of writes. */
   ring(): ReadonlySet<string>
-  /** The number of Nodes, which decides that rate: a speaker that is cut off has a small ring in a large cluster. */
-  nodes(): number
   /** Whether this node is the one that reports that the Service (`namespace/name`) is announced by BGP. */
   reportsBgp(service: string): boolean
   /** Another node that certainly sends the routes of the Service to a router; null if none is known. */
@@ -96,8 +94,9 @@ export class Reports {
 
   constructor(options: ReportsOptions) {
     const { api, namespace, node, ring, reportsBgp, reachable, decided, clock, log } = options
-    const perSecond = () => writesPerSecond(options.nodes())
-    const pace = new Pace(clock, { node, ring, perSecond, reachable, free: decided })
+    const holdOff = new WriteHoldOff(clock)
+    const free = () => decided().then(() => holdOff.wait())
+    const pace = new Pace(clock, { node, ring, reachable, free })
     this.#node = node
     const versions = new Versions()
     const owner = () => this.#owner
@@ -173,6 +172,7 @@ export class Reports {
     options.links.onChange(() => this.#announcements.interfacesChanged())
     this.observer = {
       planned: (planned) => {
+        holdOff.recordPlan()
         this.#announcements.planned(planned)
         this.#silences.planned(planned.key)
       },

@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+import { type Clock, sleep } from '../../../lib/clock.ts'
+
+/** This many plans within HOLD_OFF_MS are a bulk change, such as a new advertisement or a failover. */
+const MIN_BULK_PLANS = 100
+const HOLD_OFF_MS = 1000
+/** Bulk changes that follow each other closely must not starve the writes. */
+const MIN_INTERVAL_MS = 10_000
+
+/**
+ * Delays status writes for a second after a bulk change. When this speaker has planned all Services, slower speakers and
+ * the routers are still at work, and in a small cluster they share their CPUs with the API server.
+ */
+export class WriteHoldOff {
+  readonly #clock: Clock
+  #windowStartMs = Number.NEGATIVE_INFINITY
+  #plansInWindow = 0
+  /** When the last plan of a bulk change was made. */
+  #bulkPlanMs = Number.NEGATIVE_INFINITY
+  #endMs = Number.NEGATIVE_INFINITY
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  /** Call this whenever a Service was planned. */
+  recordPlan(): void {
+    const nowMs = this.#clock.monotonicMs()
+    if (nowMs - this.#windowStartMs > HOLD_OFF_MS) {
+      this.#windowStartMs = nowMs
+      this.#plansInWindow = 0
+    }
+    this.#plansInWindow++
+    if (this.#plansInWindow >= MIN_BULK_PLANS) this.#bulkPlanMs = nowMs
+  }
+
+  /** Resolves when a write may start. Call it when planning has ended, because the delay counts from the last plan. */
+  async wait(): Promise<void> {
+    const nowMs = this.#clock.monotonicMs()
+    if (this.#bulkPlanMs - this.#endMs >= MIN_INTERVAL_MS) this.#endMs = this.#bulkPlanMs + HOLD_OFF_MS
+    if (nowMs < this.#endMs) await sleep(this.#clock, this.#endMs - nowMs)
+  }
+}

@@ -1,0 +1,218 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Whether status writes delay announcements and allocation. A BGPAdvertisement is created for 2,000 Services on three
+ * nodes, and new Services follow while the speakers write their status objects. Rounds alternate with a control, in
+ * which those writes are replaced with the load that commit fe8bbcfe caused. If METALLB_BASELINE names the launcher of
+ * another build (`dist/metallb`), that build runs in rounds of its own, against the same API server.
+ */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { metallb, service } from '../../lab/cluster/objects.ts'
+import type { ClusterProgram } from '../../lab/cluster/program.ts'
+import { run } from '../../lab/command.ts'
+import { type Figure, median } from '../bench/figure.ts'
+import { Assignments } from './assignments.ts'
+import { allAssigned, createEndpoints, createServices, NODE, quantile } from './churn.ts'
+import { FrrRouter } from './frr-router.ts'
+import { cpuMs } from './processor-time.ts'
+import { REFERENCE_WRITES_PER_SECOND, stallStatusWrites, writeReferenceLoad } from './reference-writes.ts'
+import { OWN_ASN, ROUTER_ASN, type Router } from './router.ts'
+import { makeScene, restartController, type Scene, startController, startSpeaker } from './scene.ts'
+
+const SERVICES = 2000
+const NEW_SERVICES = 60
+const NEW_SERVICE_INTERVAL_MS = 50
+const ROUNDS = Number(process.env['METALLB_ROUNDS'] ?? 5)
+const BASELINE = process.env['METALLB_BASELINE']
+/** Daemons turn off V8's optimising compilers 5 s after their start, and users see them in that state. */
+const WARM_UP_MS = 6000
+const MAX_RATIO = 1.25
+const NODES = { [NODE]: '192.168.1.11', 'node-2': '192.168.1.12', 'node-3': '192.168.1.13' }
+const SESSIONS = Object.keys(NODES).length
+const ROUTER = '192.168.1.1'
+const ADVERTISEMENT = metallb('BGPAdvertisement', 'benchmark', {})
+const STATUSES = '/apis/metallb.io/v1beta1/namespaces/metallb-system/servicebgpstatuses'
+
+type Testbed = Readonly<{ scene: Scene; assignments: Assignments; router: Router }>
+type Variant = Readonly<{ launcher: string; isControl: boolean; rounds: Round[] }>
+type Round = Readonly<{
+  /** From the request that creates the BGPAdvertisement until the router has all routes. */
+  convergenceMs: number
+  /** CPU time of all speakers in that time. */
+  speakerCpuMs: number
+  /** For each new Service, from the request that creates it until it has an address. */
+  allocationsMs: readonly number[]
+  /** Of status objects and events, from the BGPAdvertisement until the last new Service has its address. */
+  writesPerSecond: number
+  /** CPU time of the API server in that time. */
+  apiServerCpuMs: number
+}>
+
+const MEASURES = [
+  {
+    name: 'all routes at the router',
+    read: (rounds: readonly Round[]) => medianBy(rounds, 'convergenceMs'),
+  },
+  {
+    name: 'a new Service has its address, p50',
+    read: (rounds: readonly Round[]) => allocationMs(rounds, 0.5),
+  },
+  {
+    name: 'a new Service has its address, p95',
+    read: (rounds: readonly Round[]) => allocationMs(rounds, 0.95),
+  },
+]
+
+export async function bench(): Promise<readonly Figure[]> {
+  const scene = await makeScene({ nodes: NODES, protocol: null })
+  const router = await FrrRouter.start(Object.values(NODES).map((node) => ({ router: ROUTER, node })))
+  const testbed = { scene, assignments: new Assignments(), router }
+  const current: Variant = { launcher: scene.launcher, isControl: false, rounds: [] }
+  const control: Variant = { launcher: scene.launcher, isControl: true, rounds: [] }
+  const baseline: Variant | null = BASELINE ? { launcher: BASELINE, isControl: false, rounds: [] } : null
+  try {
+    await populate(testbed)
+    for (let round = 0; round < ROUNDS; round++) {
+      for (const variant of [current, control, ...(baseline ? [baseline] : [])]) {
+        variant.rounds.push(await runRound(testbed, variant))
+      }
+    }
+  } finally {
+    testbed.assignments.stop()
+    await router.stop()
+    await scene.server.stop()
+  }
+  return [
+    ...compare(current, control, `${REFERENCE_WRITES_PER_SECOND} writes a second`),
+    ...(baseline ? compare(current, baseline, 'the baseline') : []),
+  ]
+}
+
+/** Creates the Services, the BGPPeers and the Pods, and leaves no program running. */
+async function populate({ scene, assignments }: Testbed): Promise<void> {
+  const { client } = scene.server
+  await createEndpoints(client, 0, SERVICES + NEW_SERVICES)
+  const controller = await startController(scene)
+  await assignments.start(client)
+  await createServices(client, 0, SERVICES)
+  await allAssigned(assignments, 0, SERVICES)
+  for (const [node, sourceAddress] of Object.entries(NODES)) {
+    if (node !== NODE) await run(['ip', 'address', 'add', `${sourceAddress}/24`, 'dev', 'node0'])
+    const nodeSelectors = [{ matchLabels: { 'kubernetes.io/hostname': node } }]
+    const spec = { myASN: OWN_ASN, peerASN: ROUTER_ASN, peerAddress: ROUTER, sourceAddress, nodeSelectors }
+    await client.create(metallb('BGPPeer', node, spec, 'v1beta2'))
+  }
+  await stopAll([controller, ...(await startSpeakers(scene, { hasPod: false }))])
+}
+
+async function startSpeakers(scene: Scene, { hasPod }: Readonly<{ hasPod: boolean }>): Promise<ClusterProgram[]> {
+  const speakers: ClusterProgram[] = []
+  for (const [index, [node, address]] of Object.entries(NODES).entries()) {
+    speakers.push(await startSpeaker(scene, [], { node, address, port: 7473 + index, hasPod }))
+  }
+  return speakers
+}
+
+async function stopAll(programs: readonly ClusterProgram[]): Promise<void> {
+  await Promise.all(programs.map((program) => program.stop()))
+}
+
+/** Starts the programs of the variant, measures, and restores the objects that `populate` left. */
+async function runRound(testbed: Testbed, { launcher, isControl }: Variant): Promise<Round> {
+  const { router } = testbed
+  const scene = { ...testbed.scene, launcher }
+  const { client } = scene.server
+  const controller = await restartController(scene)
+  await controller.said('leading')
+  const speakers = await startSpeakers(scene, { hasPod: true })
+  const resumeWrites = isControl ? await stallStatusWrites(client) : null
+  await router.until(async () => (await router.sessions()) === SESSIONS, 'all sessions')
+  await sleep(WARM_UP_MS)
+  const round = await measure(testbed, speakers, isControl)
+  await client.delete(ADVERTISEMENT)
+  await router.until(async () => (await router.counts()).routes === 0, 'no route')
+  await stopAll([controller, ...speakers])
+  await resumeWrites?.()
+  for (let index = 0; index < NEW_SERVICES; index++) await client.delete(service(`service-${SERVICES + index}`))
+  await client.request('DELETE', STATUSES)
+  return round
+}
+
+async function measure(
+  { scene: { server }, assignments, router }: Testbed,
+  speakers: readonly ClusterProgram[],
+  isControl: boolean,
+): Promise<Round> {
+  const readSpeakerCpuMs = () => speakers.reduce((sum, { pid }) => sum + cpuMs(pid), 0)
+  const before = { speakerCpuMs: readSpeakerCpuMs(), apiServerCpuMs: cpuMs(server.pid), wallMs: Date.now() }
+  const startMs = performance.now()
+  await server.client.create(ADVERTISEMENT)
+  const hasAllRoutes = async () => (await router.counts()).routes >= SERVICES * SESSIONS
+  const convergenceMs = (await router.until(hasAllRoutes, 'all routes', { lookMs: 10 })) - startMs
+  const speakerCpuMs = readSpeakerCpuMs() - before.speakerCpuMs
+  const stopLoad = new AbortController()
+  const load = isControl ? writeReferenceLoad(server.client, stopLoad.signal) : null
+  const allocationsMs: number[] = []
+  for (let index = 0; index < NEW_SERVICES; index++) {
+    const [name, createdMs] = [`service-${SERVICES + index}`, performance.now()]
+    await server.client.create(service(name))
+    allocationsMs.push((await assignments.of(name, 60_000)) - createdMs)
+    await sleep(NEW_SERVICE_INTERVAL_MS)
+  }
+  const apiServerCpuMs = cpuMs(server.pid) - before.apiServerCpuMs
+  const seconds = (performance.now() - startMs) / 1000
+  stopLoad.abort()
+  await load
+  const writes = server.auditEvents().filter(({ verb, objectRef, requestReceivedTimestamp }) => {
+    const offsetMs = Date.parse(requestReceivedTimestamp) - before.wallMs
+    return (
+      ['servicebgpstatuses', 'events'].includes(objectRef?.resource ?? '') &&
+      ['create', 'patch', 'delete'].includes(verb) &&
+      offsetMs >= 0 &&
+      offsetMs <= 1000 * seconds
+    )
+  })
+  return { convergenceMs, speakerCpuMs, allocationsMs, writesPerSecond: writes.length / seconds, apiServerCpuMs }
+}
+
+function medianBy(rounds: readonly Round[], field: Exclude<keyof Round, 'allocationsMs'>): number {
+  return median(rounds.map((round) => round[field]))
+}
+
+/** The median of the rounds' quantiles, so that one disturbed round does not decide. */
+function allocationMs(rounds: readonly Round[], share: number): number {
+  return median(
+    rounds.map(({ allocationsMs }) =>
+      quantile(
+        allocationsMs.toSorted((a, b) => a - b),
+        share,
+      ),
+    ),
+  )
+}
+
+function compare(current: Variant, other: Variant, otherName: string): Figure[] {
+  const prefix = `${SERVICES.toLocaleString('en-US')} Services are advertised, against ${otherName}`
+  const toFigure = (name: string, read: (rounds: readonly Round[]) => number, bound: number | null): Figure => {
+    const [ms, otherMs] = [read(current.rounds), read(other.rounds)]
+    return {
+      name: `${prefix}: ${name}`,
+      value: ms / otherMs,
+      unit: '',
+      bound,
+      note: `${ms.toFixed(1)} ms against ${otherMs.toFixed(1)} ms`,
+    }
+  }
+  const otherWrites = `against ${medianBy(other.rounds, 'writesPerSecond').toFixed(0)}`
+  return [
+    ...MEASURES.map(({ name, read }) => toFigure(name, read, MAX_RATIO)),
+    toFigure('CPU time of the speakers', (rounds) => medianBy(rounds, 'speakerCpuMs'), null),
+    toFigure('CPU time of the API server', (rounds) => medianBy(rounds, 'apiServerCpuMs'), null),
+    {
+      name: `${prefix}: writes of status objects and events`,
+      value: medianBy(current.rounds, 'writesPerSecond'),
+      unit: '/s',
+      bound: null,
+      note: otherWrites,
+    },
+  ]
+}
