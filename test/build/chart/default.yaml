@@ -931,7 +931,6 @@ spec:
             - {name: monitoring, containerPort: 7472}
             - {name: memberlist-tcp, containerPort: 7946}
             - {name: memberlist-udp, containerPort: 7946, protocol: UDP}
-            - {name: l2-watch, containerPort: 7947, protocol: UDP}
           livenessProbe:
             httpGet:
               path: /healthz

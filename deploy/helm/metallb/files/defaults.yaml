@@ -18,6 +18,7 @@ tls.controllerMetricsTLSSecret: ""
 tls.speakerMetricsTLSSecret: ""
 prometheus.scrapeAnnotations: false
 prometheus.metricsPort: 9120
+prometheus.secondaryMetricsPort: null
 prometheus.rbacPrometheus: true
 prometheus.serviceAccount: ""
 prometheus.namespace: ""
@@ -215,6 +216,8 @@ speaker.memberlist.enabled: true
 speaker.memberlist.mlBindPort: 7946
 speaker.memberlist.mlBindAddrOverride: ""
 speaker.memberlist.mlSecretKeyPath: /etc/ml_secret_key
+speaker.failureDetector.interval: ""
+speaker.failureDetector.port: null
 speaker.secretName: ""
 speaker.excludeInterfaces.enabled: true
 speaker.excludeInterfaces.names:

@@ -26,6 +26,7 @@ tls:
 prometheus:
   scrapeAnnotations:
   metricsPort:
+  secondaryMetricsPort:
   secureMetricsPort:
   rbacProxy:
   controllerMetricsTLSSecret:
@@ -315,6 +316,9 @@ speaker:
     mlBindPort:
     mlBindAddrOverride:
     mlSecretKeyPath:
+  failureDetector:
+    interval:
+    port:
   secretName:
   excludeInterfaces:
     enabled:
