@@ -30,8 +30,10 @@ const CASES: readonly Case[] = [
 ]
 for (const { name, cgroup, files, millicores } of CASES) {
   test(`readCpuLimitMillicores: ${name}`, () => {
-    const read = (path: string) =>
-      path === '/proc/self/cgroup' ? cgroup : (files[path.replace('/sys/fs/cgroup/', '')] ?? '')
-    assert.equal(readCpuLimitMillicores(read), millicores)
+    const contents: Case['files'] = { ...files, '/proc/self/cgroup': cgroup }
+    assert.equal(
+      readCpuLimitMillicores((path) => contents[path.replace('/sys/fs/cgroup/', '')] ?? ''),
+      millicores,
+    )
   })
 }

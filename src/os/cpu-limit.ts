@@ -10,13 +10,13 @@ const CGROUP_ROOT = '/sys/fs/cgroup'
  * Returns null if there is no limit, or if the cgroup file system is not mounted. `read` returns '' for a missing file.
  */
 export function readCpuLimitMillicores(read: (path: string) => string = readOrEmpty): number | null {
+  const readV2 = (group: string) => read(join(CGROUP_ROOT, group, 'cpu.max')).split(' ')
+  const readV1 = (group: string) =>
+    ['cpu.cfs_quota_us', 'cpu.cfs_period_us'].map((file) => read(join(CGROUP_ROOT, 'cpu', group, file)))
   const limits = read('/proc/self/cgroup')
     .split('\n')
     .flatMap((line) => {
       const [, controllers, path = ''] = /^\d+:([^:]*):(.*)$/.exec(line) ?? []
-      const readV2 = (group: string) => read(join(CGROUP_ROOT, group, 'cpu.max')).split(' ')
-      const readV1 = (group: string) =>
-        ['cpu.cfs_quota_us', 'cpu.cfs_period_us'].map((file) => read(join(CGROUP_ROOT, 'cpu', group, file)))
       if (controllers === '') return listAncestors(path).map(readV2)
       return controllers?.split(',').includes('cpu') ? listAncestors(path).map(readV1) : []
     })
