@@ -14,7 +14,7 @@ export const NODE_CODES = {
   mtuDiffers: 'warning',
   bgpSessionConflict: 'warning',
   bgpSessionsNotChecked: 'warning',
-  portInUse: 'warning',
+  hostPortInUse: 'warning',
   interfaceMissing: 'warning',
   noCarrier: 'warning',
   healthCheckNeverPassed: 'warning',

@@ -18,7 +18,7 @@ test('a speaker announces while another program uses the ports of the failure de
   await scene.startAll({ flags: ['--port=7472'] })
   const prober = await probe(scene, scene.addressesOf(['node-1'], 3))
   await prober.settled(scene.macOf('node-1'))
-  const conflicts = scene.speaker('node-1').log.matchAll(/"msg":"port (\S+) .*"code":"portInUse"/g)
+  const conflicts = scene.speaker('node-1').log.matchAll(/"msg":"port (\S+) .*"code":"hostPortInUse"/g)
   assert.deepEqual(
     Array.from(conflicts, ([, port]) => port),
     ['7472/TCP', '7947/UDP'],

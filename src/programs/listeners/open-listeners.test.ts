@@ -397,7 +397,7 @@ for (const { flag, path, secure } of OPTIONAL_PORTS) {
     const { close, lines, portConflicts } = await open({ program: 'speaker', clock, flags: { [flag]: port } })
     t.after(close)
     assert.match(portConflicts().join(), new RegExp(`^port ${port}/TCP .* is in use .* --${flag}\\b`))
-    assert.equal(lines.filter((line) => line.includes('"code":"portInUse"')).length, 1)
+    assert.equal(lines.filter((line) => line.includes('"code":"hostPortInUse"')).length, 1)
     await once(other.close(), 'close')
     await clock.advance(5000)
     await until('the port is bound', () => portConflicts().length === 0)

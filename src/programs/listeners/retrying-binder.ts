@@ -69,7 +69,7 @@ export class RetryingBinder {
     const { name, effect, chartValue } = PURPOSES[flag]
     const message = `port ${port}/TCP for ${name} is in use by another program, so ${effect}; choose a free port with --${flag} (Helm: ${chartValue})`
     this.#conflicts.set(request, message)
-    this.#log.warn(message, { code: 'portInUse' })
+    this.#log.warn(message, { code: 'hostPortInUse' })
     const closing = new AbortController()
     const bound = this.#retry(server, request, closing.signal)
     supervise('binding a port', bound)

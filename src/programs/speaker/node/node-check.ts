@@ -11,7 +11,7 @@ const LASTS_MS = 7500
 /** With other names before the advice, these findings are about other speakers, and their time begins again. */
 const ABOUT_OTHERS: ReadonlySet<string> = new Set<NodeCode>(['speakerUnreached', 'speakerUnwatched'])
 /** No event tells when these end, so the node is looked at again while one of them lasts. */
-const SILENT_ENDS: ReadonlySet<string> = new Set<NodeCode>(['reversePathFilter', 'portInUse', 'speakerUnwatched'])
+const SILENT_ENDS: ReadonlySet<string> = new Set<NodeCode>(['reversePathFilter', 'hostPortInUse', 'speakerUnwatched'])
 
 export type NodeCheckOptions = Readonly<{
   clock: Clock

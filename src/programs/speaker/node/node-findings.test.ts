@@ -70,7 +70,7 @@ const CASES: readonly Case[] = [
     { noCarrier: /^there is no carrier on eth1,/ },
   ],
   ['no carrier where no client is', { links: [ETH0, { ...ETH1, carrier: false }] }, [LAN, l2('lan')], {}],
-  ['two ports in use', { portConflicts: ['port 1', 'port 2'] }, [], { portInUse: /^port 1; port 2$/ }],
+  ['two ports in use', { portConflicts: ['port 1', 'port 2'] }, [], { hostPortInUse: /^port 1; port 2$/ }],
   ['no ring', { ring: null }, [], {}],
   [
     'a speaker that cannot be reached',

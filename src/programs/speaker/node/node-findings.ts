@@ -77,7 +77,7 @@ const FLAWS: readonly (readonly [NodeCode, (scene: NodeScene) => NodeFlaw | null
   ['bgpSessionConflict', findBgpSessionConflict],
   ['bgpSessionsNotChecked', ({ bgpConflictCheckFailure: message }) => (message === null ? null : { message })],
   ['interfaceMissing', (scene) => checkUnusableInterfaces(scene) ?? interfaceMissing(scene)],
-  ['portInUse', describePortConflicts],
+  ['hostPortInUse', describePortConflicts],
   ['noCarrier', noCarrier],
   ['poolOutsideNetworks', poolOutsideNetworks],
   ['poolInsideNetwork', poolInsideNetwork],

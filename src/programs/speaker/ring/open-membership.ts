@@ -347,7 +347,7 @@ function openWatches(
     if (thrown.kind.code === 'addressInUse') {
       const message = `port ${watch.port}/UDP for the failure detector is in use by another program, so a failure of this node is detected seconds later; choose a free port with --l2-watch-port (Helm: speaker.failureDetector.port)`
       onPortConflict(message)
-      log.warn(message, { code: 'portInUse' })
+      log.warn(message, { code: 'hostPortInUse' })
       return null
     }
     log.warn(`speakers are not watched, so that a dead one is noticed in seconds only: ${thrown.message}`)
