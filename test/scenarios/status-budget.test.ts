@@ -187,7 +187,7 @@ test('Reports: the speakers write nothing in the second after they have announce
   await cluster.pass(MINUTES_MS)
   cluster.changes(plan.there)
   assert.equal(await cluster.pass(999), 0)
-  assert.ok((await cluster.pass(1000)) > WRITES_PER_SECOND / 2)
+  assert.ok((await cluster.pass(3000)) > WRITES_PER_SECOND)
   await cluster.stop()
 })
 

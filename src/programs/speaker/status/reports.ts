@@ -34,6 +34,7 @@ import type { SessionNews } from '../routers/routing.ts'
 import type { SpeakerView } from '../speaker-view.ts'
 import { AnnouncementReports } from './announcement-reports.ts'
 import { ConfigurationState } from './configuration-state.ts'
+import { DeferredUpdates } from './deferred-updates.ts'
 import { Pace } from './pace.ts'
 import { Sampling } from './sampling.ts'
 import { NODE_LABEL } from './service-status.ts'
@@ -82,6 +83,8 @@ export class Reports {
   readonly #routed: ServiceStatuses<BgpAnswer>
   readonly #announcements: AnnouncementReports
   readonly #sampling: Sampling<BgpAnswer>
+  /** Electing the reporter of a Service needs the plans of other nodes, which must not delay this node's routes. */
+  readonly #bgpUpdates: DeferredUpdates<BgpAnswer | null>
   readonly #sessions: SessionEvents
   readonly #sessionStates: SessionStates
   readonly #silences: Silences
@@ -95,7 +98,10 @@ export class Reports {
   constructor(options: ReportsOptions) {
     const { api, namespace, node, ring, reportsBgp, reachable, decided, clock, log } = options
     const holdOff = new WriteHoldOff(clock)
-    const free = () => decided().then(() => holdOff.wait())
+    const waitUntilIdle = () => decided().then(() => holdOff.wait())
+    const apply = (service: string, answer: BgpAnswer | null) => this.#sampling.set(service, answer)
+    this.#bgpUpdates = new DeferredUpdates({ clock, waitUntilIdle, apply })
+    const free = () => waitUntilIdle().then(() => this.#bgpUpdates.flushed())
     const pace = new Pace(clock, { node, ring, reachable, free })
     this.#node = node
     const versions = new Versions()
@@ -167,7 +173,7 @@ export class Reports {
       otherSender: (service) => options.otherSender(service),
       event: (event) => this.#writer.event(event),
       answer: (service, answer) => this.#answers.set(service, answer),
-      routed: (service, answer) => this.#sampling.set(service, answer),
+      routed: (service, answer) => this.#bgpUpdates.set(service, answer),
     })
     options.links.onChange(() => this.#announcements.interfacesChanged())
     this.observer = {
@@ -219,6 +225,7 @@ export class Reports {
     })
     this.#answers.begin()
     this.#routed.begin()
+    this.#bgpUpdates.start()
     this.#sessionStates.begin()
     this.#state.begin()
   }
@@ -287,6 +294,7 @@ export class Reports {
   /** Ends all writes. */
   async stop(): Promise<void> {
     this.#announcements.close()
+    this.#bgpUpdates.close()
     this.#sampling.close()
     this.#silences.close()
     this.#answers.close()

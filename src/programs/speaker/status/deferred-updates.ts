@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+import { type Clock, sleep, within } from '../../../lib/clock.ts'
+import { supervise } from '../../../lib/supervise.ts'
+
+/** 1,600 updates a second cost little CPU time, and are still far more than can be written. */
+const BATCH_SIZE = 32
+const BATCH_INTERVAL_MS = 20
+/** A speaker that never stops planning must still report. */
+const MAX_WAIT_MS = 5000
+
+export type DeferredUpdatesOptions<Value> = Readonly<{
+  clock: Clock
+  /** Resolves when announcements no longer need the CPU. */
+  waitUntilIdle(): Promise<void>
+  apply(service: string, value: Value): void
+}>
+
+/**
+ * Keeps status computations out of the loop that plans Services, where each of them would delay all later routes. Only
+ * the latest value of each Service is applied, in batches, after planning has ended.
+ */
+export class DeferredUpdates<Value> {
+  readonly #options: DeferredUpdatesOptions<Value>
+  readonly #pending = new Map<string, Value>()
+  #draining: Promise<void> | null = null
+  #isDeferring = false
+
+  constructor(options: DeferredUpdatesOptions<Value>) {
+    this.#options = options
+  }
+
+  /** Until this call, updates are applied at once: a starting speaker deletes the status objects that it has not set. */
+  start(): void {
+    this.#isDeferring = true
+  }
+
+  /** Replaces the pending value of the Service (`namespace/name`). */
+  set(service: string, value: Value): void {
+    if (!this.#isDeferring) return this.#options.apply(service, value)
+    this.#pending.set(service, value)
+    if (this.#draining) return
+    this.#draining = this.#drain()
+    supervise('applying status updates', this.#draining)
+  }
+
+  /** Resolves when no update is pending. */
+  async flushed(): Promise<void> {
+    await this.#draining
+  }
+
+  /** Drops the pending updates, and defers no more. */
+  close(): void {
+    this.#isDeferring = false
+    this.#pending.clear()
+  }
+
+  async #drain(): Promise<void> {
+    const { clock, waitUntilIdle, apply } = this.#options
+    await within(clock, MAX_WAIT_MS, waitUntilIdle())
+    for (;;) {
+      for (const [service, value] of this.#pending.entries().take(BATCH_SIZE)) {
+        this.#pending.delete(service)
+        apply(service, value)
+      }
+      if (this.#pending.size === 0) break
+      await sleep(clock, BATCH_INTERVAL_MS)
+    }
+    this.#draining = null
+  }
+}
