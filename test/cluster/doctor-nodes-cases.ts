@@ -18,6 +18,8 @@ const WALL =
   'table ip wall { chain in { type filter hook input priority 0; tcp dport 7946 drop; udp dport 7946 drop; }; }'
 let scene: RingScene
 let plugin: ChildProcess
+/** Another program on the speaker's port for metrics. */
+let exporter: ReturnType<typeof runOnNode>
 
 /** Runs a command of a shell on a node. */
 function onNode(node: NodeName, command: string): void {
@@ -69,13 +71,22 @@ before(async () => {
   onNode('node-1', 'ip link set eth1 up && ip link set far up && ip route replace default via 192.168.1.200')
   onNode('node-1', 'sysctl -w net.ipv4.conf.eth1.rp_filter=1 && ip link set dev eth0 mtu 9000')
   plugin = runOnNode('node-2', 'net.createServer().listen(179)')
+  exporter = runOnNode('node-2', 'net.createServer().listen(7472, () => console.log())')
+  await once(exporter.stdout, 'data')
   await scene.start('node-1')
-  await scene.start('node-2')
+  await scene.start('node-2', ['--port=7472'])
   await scene.watching()
 })
 after(async () => {
   plugin.kill()
+  exporter.kill()
   await scene.close()
+})
+
+test('the speaker reports a host port that is in use, until the other program ends', async () => {
+  assert.match(await said('node-2', 'hostPortInUse', true), /^port 7472\/TCP for metrics .* prometheus\.metricsPort/)
+  exporter.kill()
+  await said('node-2', 'hostPortInUse', false)
 })
 
 test('a strict reverse-path filter on a second card, and larger packets than the other node takes', async () => {
