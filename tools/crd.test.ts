@@ -152,6 +152,7 @@ const FIELDS: Readonly<Record<string, readonly string[]>> = {
     'status.networks[].nameServers: []string',
     'status.networks[].nodeAddresses: []string',
     'status.networks[].prefix: string',
+    'status.openConnections: int64 0..',
     'status.result: string Valid|Invalid|Unknown',
     'status.strangers: []object',
     'status.strangers[].address: string',
