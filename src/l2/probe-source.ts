@@ -24,7 +24,7 @@ export type ProbeSourceSelector = (link: Link, target: string) => string | null
 
 type Candidate = LinkAddress & Readonly<{ subnet: Cidr }>
 
-/** Links are immutable. Parsing their addresses for every probe added a tenth to the CPU time of probing. */
+/** Links are immutable, so their addresses are parsed once and not for every probe. */
 const cache = new WeakMap<Link, Readonly<{ nodeAddress: string | null; permanent: readonly Candidate[] }>>()
 
 /**
