@@ -70,6 +70,11 @@ export class AnnouncementReports {
     this.#sent(planned)
   }
 
+  /** The number of Services whose routes this node should send. */
+  get routedCount(): number {
+    return this.#routed.size
+  }
+
   /** Call this when the interfaces of this node have changed. */
   interfacesChanged(): void {
     const restricted = Array.from(this.#restricted) // a copy, since #answered removes and adds them

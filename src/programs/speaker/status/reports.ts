@@ -137,6 +137,7 @@ export class Reports {
       form: BGP_STATUS,
       clock,
       ring,
+      countServices: () => this.#announcements.routedCount,
       reports: reportsBgp,
       isWritten: (service) => this.#routed.has(service),
       tell: (service, answer) => this.#routed.set(service, answer),

@@ -18,6 +18,11 @@ export type SamplingOptions<Answer> = Readonly<{
   clock: Clock
   /** Nodes with a live speaker. */
   ring(): ReadonlySet<string>
+  /**
+   * The number of Services that this node announces, including those for which `set` is yet to be called. Without it, the
+   * limit is noticed midway through a bulk change, and all earlier Services are decided again in one turn.
+   */
+  countServices?(): number
   /** Whether this node is the one that writes for the Service, if only one does. */
   reports(service: string): boolean
   /** Whether there is a status object of this node for the Service. */
@@ -52,7 +57,8 @@ export class Sampling<Answer> {
   /** Call this when the ring has another size. Returns whether that has decided all Services again. */
   review(): boolean {
     const most = this.#areMany ? MOST_REPORTS / 2 : MOST_REPORTS // a node that restarts changes nothing
-    const areMany = this.#answers.size * this.#options.ring().size > most
+    const services = this.#options.countServices?.() ?? this.#answers.size
+    const areMany = services * this.#options.ring().size > most
     if (areMany === this.#areMany) return false
     this.#areMany = areMany
     for (const each of this.#answers.keys()) this.#decide(each)

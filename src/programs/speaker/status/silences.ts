@@ -20,13 +20,16 @@ export const LASTS_MS = 6000
 const GATHER_MS = 1000
 /** Services that are looked at before the event loop gets its turn. */
 const SLICE = 32
+/** After a bulk change all speakers do this work at once, which must leave CPU time for the API server and the controller. */
+const SLICE_INTERVAL_MS = 20
 /** Each write carries the whole list, so a long one is written less often. */
 const PAUSE_EACH_MS = 2
 
 export class Silences {
   readonly #options: SilencesOptions
   readonly #usual = new Usual<string>({ same: (a, b) => a === b })
-  readonly #planned = new Set<string>()
+  /** By Service: when its check is due. Its reason counts from then, so that a bulk change still ends in one write. */
+  readonly #planned = new Map<string, number>()
   /** Reasons that have not lasted yet, the oldest first. */
   readonly #fresh = new Map<string, Readonly<{ sentence: string; sinceMs: number }>>()
   readonly #told = new Map<string, string>()
@@ -41,7 +44,7 @@ export class Silences {
 
   /** Call this whenever a Service was planned. */
   planned(service: string): void {
-    this.#planned.add(service)
+    this.#planned.set(service, Math.ceil(this.#options.clock.monotonicMs()) + GATHER_MS)
     this.#later(GATHER_MS)
   }
 
@@ -57,7 +60,7 @@ export class Silences {
   #work(): void {
     const nowMs = this.#options.clock.monotonicMs()
     this.#timer = null
-    for (const service of this.#planned.values().take(SLICE)) this.#look(service, nowMs)
+    for (const [service, dueMs] of this.#planned.entries().take(SLICE)) this.#look(service, Math.min(dueMs, nowMs))
     for (const [service, { sentence, sinceMs }] of this.#fresh) {
       if (nowMs - sinceMs < LASTS_MS) break
       if (this.#planned.has(service)) continue
@@ -70,18 +73,18 @@ export class Silences {
       this.#tellAtMs = nowMs + GATHER_MS + this.#told.size * PAUSE_EACH_MS
       this.#options.tell(this.#told)
     }
-    if (this.#planned.size > 0) this.#later(0)
+    if (this.#planned.size > 0) this.#later(SLICE_INTERVAL_MS)
     else if (this.#fresh.size > 0 || this.#hasNews) this.#later(GATHER_MS)
   }
 
-  #look(service: string, nowMs: number): void {
+  #look(service: string, sinceMs: number): void {
     this.#planned.delete(service)
     const sentence = this.#options.whySilent(service)
     if (sentence !== null && sentence === this.#fresh.get(service)?.sentence) return
     this.#fresh.delete(service)
     if (sentence === null) this.#hasNews = this.#told.delete(service) || this.#hasNews
     else if (sentence !== this.#told.get(service)) {
-      this.#fresh.set(service, { sentence: this.#usual.share(sentence), sinceMs: nowMs })
+      this.#fresh.set(service, { sentence: this.#usual.share(sentence), sinceMs })
     }
   }
 }
