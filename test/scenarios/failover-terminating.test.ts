@@ -61,15 +61,20 @@ test("one speaker with --prefer-ready-endpoints=false makes all speakers use Met
   await assertAnswering(cluster, SECOND)
 })
 
-test('an address returns to a new Pod beside a terminating one only after kube-proxy had time to sync', async () => {
-  const cluster = await SpeakerCluster.of({ nodes: 2, services: 0 })
-  putService(cluster, 'web', TERMINATING)
-  await assertAnswering(cluster, SECOND)
-  putService(cluster, 'web', TERMINATING, { ready: true })
-  await assertAnswering(cluster, SECOND)
-  await cluster.advance(500)
-  await assertAnswering(cluster, FIRST)
-})
+for (const { name, pods } of [
+  { name: 'beside', pods: [TERMINATING, { ready: true }] },
+  { name: 'in place of', pods: [{ ready: true }] },
+]) {
+  test(`an address returns to a new Pod ${name} a terminating one only after kube-proxy had time to sync`, async () => {
+    const cluster = await SpeakerCluster.of({ nodes: 2, services: 0 })
+    putService(cluster, 'web', TERMINATING)
+    await assertAnswering(cluster, SECOND)
+    putService(cluster, 'web', ...pods)
+    await assertAnswering(cluster, SECOND)
+    await cluster.advance(500)
+    await assertAnswering(cluster, FIRST)
+  })
+}
 
 test('an address stays on a node where one of two ready Pods terminates', async () => {
   const cluster = await SpeakerCluster.of({ nodes: 2, services: 0 })

@@ -31,10 +31,8 @@ export class ReadinessDelay {
   update(key: string, before: readonly Endpoint[], now: readonly Endpoint[]): void {
     const candidates = findTerminatingNodes(LOCAL, before, {})
     if (candidates.size === 0) return
-    const stillDraining = new Set(now.flatMap(({ isTerminating, nodeName }) => (isTerminating ? nodeName : [])))
-    for (const node of candidates.difference(findTerminatingNodes(LOCAL, now, {}))) {
-      if (stillDraining.has(node)) this.#start(key, node)
-    }
+    // The delay also starts when the old Pod is gone, because kube-proxy may learn that as late as of the new one.
+    for (const node of candidates.difference(findTerminatingNodes(LOCAL, now, {}))) this.#start(key, node)
   }
 
   /** Returns the endpoints, with those on the delayed nodes marked as terminating. */
