@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { Socket } from 'node:net'
-import { test } from 'node:test'
+import { type TestContext, test } from 'node:test'
 import { Fault } from './fault.ts'
 import { Turns } from './turns.ts'
 
@@ -24,29 +24,34 @@ test('each piece has a turn of the loop to itself', async () => {
   assert.deepEqual(seen, ['a', 'others', 'b', 'others', 'c'])
 })
 
-/** Pieces of some milliseconds. `seen` gets their names in the order of their turns. */
-function worker() {
+/**
+ * Runs pieces that take exactly the given time on a fake clock, because a preempted piece would take longer on the real
+ * one. `seen` gets their names in the order of their turns.
+ */
+function worker(t: TestContext) {
+  let nowMs = 0
+  t.mock.method(performance, 'now', () => nowMs)
   const turns = new Turns()
   const seen: string[] = []
   const ask = (name: string, address: string, ms: number) => {
     return turns.of(new From(address))(() => {
       seen.push(name)
-      for (const until = performance.now() + ms; performance.now() < until; );
+      nowMs += ms
     })
   }
   return { seen, ask }
 }
 
-test('sources take turns, however many pieces one of them has', async () => {
-  const { seen, ask } = worker()
+test('sources take turns, however many pieces one of them has', async (t) => {
+  const { seen, ask } = worker(t)
   const many = ['a1', 'a2', 'a3', 'a4'].map((name) => ask(name, '10.0.0.1', 5))
   await Promise.all([...many, ask('b1', '10.0.0.2', 5), ask('b2', '10.0.0.2', 5)])
   assert.deepEqual(seen.slice(0, 2), ['a1', 'b1'])
   assert.ok(seen.indexOf('b2') < seen.indexOf('a3'), seen.join())
 })
 
-test('who needs much time waits for those who need little, also at a new address', async () => {
-  const { seen, ask } = worker()
+test('who needs much time waits for those who need little, also at a new address', async (t) => {
+  const { seen, ask } = worker(t)
   const cheap = async () => {
     for (const name of ['cheap 1', 'cheap 2', 'cheap 3']) await ask(name, '10.0.0.1', 0)
   }
