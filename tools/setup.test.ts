@@ -89,7 +89,8 @@ test('what only the tests need is asked for by the tests alone', () => {
   const cluster = 'util-linux openssl binutils containerd runc conntrack( containernetworking-plugins)?'
   const images = 'binutils iputils-ping netcat-openbsd tcpdump'
   const release = 'binutils git gcc-\\S+ libc6-dev-\\S+-cross qemu-user'
-  const routers = 'frr gobgpd exabgp openbgpd arping keepalived nginx( libnginx-mod-stream)? faketime'
+  const routers =
+    'frr gobgpd exabgp openbgpd arping keepalived dhcpcd-base( systemd)? nginx( libnginx-mod-stream)? faketime'
   const names = 'pdns-server( pdns-backend-lmdb)? unbound bind9-dnsutils haproxy bind9 ldnsutils'
   const tools = `procps iptables prometheus serf ${routers} chromium curl jq ndisc6 ${names} tshark clang libclang-rt-dev`
   assert.match(
