@@ -107,6 +107,12 @@ const CASES: readonly Case[] = [
     found('reversePathFilter', 'eth1 is strict: run sysctl -w net.ipv4.conf.eth1.rp_filter=2'),
     [['reversePathFilter', 'Node n1', /^sysctl -w net\.ipv4\.conf\.eth1\.rp_filter=2$/]],
   ],
+  [
+    'another daemon has the BGP session of a speaker',
+    HEALTHY,
+    found('bgpSessionConflict', 'BGPPeer tor: another process has a BGP connection; set spec.sourceAddress'),
+    [['bgpSessionConflict', 'Node n1', /^BGPPeer tor: another process .* spec\.sourceAddress$/]],
+  ],
   ['the search stays off', HEALTHY, found('connectionsOff', 'IPVS'), [['connectionsOff', 'Node n1', /^IPVS$/]]],
   [
     'the program that keeps connections is missing',

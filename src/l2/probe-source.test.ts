@@ -25,6 +25,21 @@ const CASES: readonly Case[] = [
   { name: 'skips a /32 that is listed first', addresses: ['192.0.2.9/32', '192.0.2.12/24'], expected: '192.0.2.12' },
   { name: 'skips a secondary address', addresses: ['192.0.2.12/24', '192.0.2.9/24'], expected: '192.0.2.12' },
   { name: 'skips a VIP that was promoted to primary', addresses: ['192.0.2.9/24', `${NODE}/24`], expected: NODE },
+  {
+    name: 'skips a /32 VIP that the kubelet has taken for the address of the Node',
+    addresses: [`${NODE}/32`, '192.0.2.12/24'],
+    expected: '192.0.2.12',
+  },
+  {
+    name: 'skips a deprecated VIP that the kubelet has taken for the address of the Node',
+    addresses: ['192.0.2.12/24', `${NODE}/24?`],
+    expected: '192.0.2.12',
+  },
+  {
+    name: 'keeps the /32 address of the Node if the other address in its subnet may float',
+    addresses: [`${NODE}/32?`, '192.0.2.9/24?'],
+    expected: NODE,
+  },
   { name: 'skips a VIP with a longer prefix', addresses: [`${NODE}/24`, '192.0.2.99/28'], expected: NODE },
   {
     name: 'skips a VIP with a shorter prefix, even if only its subnet has the target',

@@ -98,6 +98,23 @@ test('describeOwnLinks leaves out the InternalIP, floating addresses and host ad
   assert.deepEqual(own, { addresses: [ip('172.16.0.1')], isStrict: false })
 })
 
+test('describeOwnLinks takes a host address that an on-link route contains, unless the link has another address', () => {
+  const withRoute = (link: Link, prefix: string): Link => ({ ...link, onLinkPrefixes: [prefix] })
+  const vipFirst = [
+    { address: '172.18.0.9', prefixBits: 32 },
+    { address: '172.18.0.1', prefixBits: 24 },
+  ]
+  const links = [
+    UPLINK,
+    withRoute(makeLink('ext0', '172.16.0.1', 32), '172.16.0.0/24'),
+    withRoute(makeLink('ext1', '2001:db8::1', 128), '2001:db8::/64'),
+    withRoute({ ...UPLINK, name: 'ext2', addresses: vipFirst }, '172.18.0.0/24'),
+    withRoute(makeLink('pod0', '10.244.0.1', 32), '10.244.0.7/32'),
+  ]
+  const { addresses } = describeOwnLinks(links, [ip('192.168.1.1')], () => false)
+  assert.deepEqual(addresses.map(formatIp), ['172.16.0.1', '172.18.0.1', '2001:db8::1'])
+})
+
 test('decodeForwardingMetadata reads what was encoded, and ignores an address that is cut off', () => {
   const metadata = { addresses: [ip('172.16.0.1'), ip('2001:db8::1')], isStrict: true }
   const bytes = Uint8Array.from(encodeForwardingMetadata(metadata).flat())

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { NAMESPACE, node, pool } from '../../../../test/model/objects.ts'
 import { ETH0 } from '../../../../test/scenarios/peering-world.ts'
+import { takenAddresses } from '../../../ipam/taken.ts'
 import { parseCidr } from '../../../lib/prefix.ts'
 import { draftModel } from '../../../model/load.ts'
 import { NodeNetworks } from '../../../plan/networks.ts'
@@ -59,3 +60,36 @@ test('isAmongFirstNodes selects three Nodes of the network, or of the cluster if
   assert.deepEqual(select('10.1.0.0/24', ['a', 'b', 'd', 'e']), ['a', 'b', 'd'])
   assert.deepEqual(select('10.9.0.0/24', ['a', 'b', 'c', 'd', 'e']), ['a', 'b', 'c'])
 })
+
+const ROUTE_CASES = [
+  {
+    name: 'a route for a part of the subnet',
+    own: { address: '10.1.0.11', prefixBits: 24 },
+    routes: ['10.1.0.0/24', '10.1.0.224/28'],
+    expected: ['10.1.0.0', '10.1.0.255'],
+  },
+  {
+    name: 'a route for a pool outside the subnet',
+    own: { address: '2001:db8::11', prefixBits: 120 },
+    routes: ['2001:db8::/120', '2001:db8:1::/124'],
+    expected: ['2001:db8::', '2001:db8::ff'],
+  },
+  {
+    name: 'a host address, and a route for the subnet of the gateway',
+    own: { address: '10.1.0.11', prefixBits: 32 },
+    routes: ['10.1.0.0/24'],
+    expected: ['10.1.0.0', '10.1.0.255'],
+  },
+]
+for (const { name, own, routes, expected } of ROUTE_CASES) {
+  test(`networksToTell: only a subnet loses its first and last address, with ${name}`, () => {
+    const { model } = draftModel(NODES, { namespace: NAMESPACE })
+    const links = [{ ...ETH0, addresses: [own], onLinkPrefixes: routes }]
+    const networks = networksToTell({ node: 'a', model, links, ring: null }, () => SETTINGS)
+    const withheld = [...takenAddresses(null, networks)].filter(([, { by }]) => by === 'network')
+    assert.deepEqual(
+      withheld.map(([address]) => address),
+      expected,
+    )
+  })
+}
