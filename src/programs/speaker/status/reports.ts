@@ -45,6 +45,7 @@ import { sessionStates } from './session-state.ts'
 import { openSessionStateApi } from './session-state-api.ts'
 import { SessionStates } from './session-states.ts'
 import { Silences } from './silences.ts'
+import { StateWriter } from './state-writer.ts'
 import { BGP_STATUS, type BgpAnswer, L2_STATUS, type L2Answer } from './status-forms.ts'
 import { WriteHoldOff } from './write-hold-off.ts'
 
@@ -79,6 +80,7 @@ export class Reports {
   readonly #writer: Writer
   /** Does not wait for a turn, which may come minutes later: for what people wait for. */
   readonly #urgent: Writer
+  readonly #stateWriter: StateWriter
   readonly #answers: ServiceStatuses<L2Answer>
   readonly #routed: ServiceStatuses<BgpAnswer>
   readonly #announcements: AnnouncementReports
@@ -112,6 +114,7 @@ export class Reports {
     }
     this.#writer = writerTo(paced(api, pace))
     this.#urgent = writerTo(api)
+    this.#stateWriter = new StateWriter(pace, (rateLimit) => writerTo(paced(api, rateLimit)))
     const place = { api, namespace, node, owner }
     const common = { node, pace, clock, log }
     this.#answers = new ServiceStatuses({
@@ -146,7 +149,7 @@ export class Reports {
       clock,
       namespace,
       node,
-      write: (write, isUrgent) => (isUrgent ? this.#urgent : this.#writer).status(write),
+      write: (write, isUrgent) => this.#stateWriter.write(write, isUrgent),
     })
     this.#sessions = new SessionEvents({
       clock,
@@ -304,12 +307,13 @@ export class Reports {
     this.#sessionStates.close()
     this.#writer.close()
     this.#urgent.close()
+    this.#stateWriter.close()
     await this.#own.stop()
   }
 }
 
 /** Each write waits for its turn. */
-function paced(api: KubeApi, pace: Pace): KubeApi {
+function paced(api: KubeApi, pace: Pick<Pace, 'turn'>): KubeApi {
   return {
     async request(request) {
       await pace.turn()

@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+import type { StatusWrite } from '../../../lib/object.ts'
+import type { Writer } from '../../daemon/writer.ts'
+import type { Pace } from './pace.ts'
+
+type RateLimit = Pick<Pace, 'turn'>
+
+/**
+ * Writes the speaker's ConfigurationState. Urgent and rate-limited writes share one queue, because each replaces the whole
+ * status: an older write that still waited for the rate limit would undo an urgent one that had overtaken it.
+ */
+export class StateWriter {
+  readonly #writer: Writer
+  /** The number of writes so far, and the number of the last urgent one; 0 once that has been sent. */
+  #count = 0
+  #urgentNumber = 0
+  /** Releases the request that waits for the rate limit. There is at most one. */
+  #release: () => void = () => {}
+
+  /** `openWriter` returns a writer whose requests wait for the given rate limit. */
+  constructor(rateLimit: RateLimit, openWriter: (rateLimit: RateLimit) => Writer) {
+    const turn = async () => {
+      if (this.#urgentNumber > 0) return
+      await Promise.race([rateLimit.turn(), new Promise<void>((resolve) => (this.#release = resolve))])
+    }
+    this.#writer = openWriter({ turn })
+  }
+
+  /** Replaces the pending status. If `isUrgent`, the rate limit is lifted until this status or a later one is written. */
+  write(write: StatusWrite, isUrgent: boolean): void {
+    const number = ++this.#count
+    if (isUrgent) {
+      this.#urgentNumber = number
+      this.#release()
+    }
+    this.#writer.status(write, () => {
+      if (number >= this.#urgentNumber) this.#urgentNumber = 0
+    })
+  }
+
+  /** Drops what is not sent yet. */
+  close(): void {
+    this.#writer.close()
+  }
+}
