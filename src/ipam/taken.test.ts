@@ -11,7 +11,7 @@ import { takenAddresses, unfitForPools, wronglyHeld } from './taken.ts'
 const NODE = { name: 'n', addresses: [parseIp('192.0.2.3') ?? assert.fail()] }
 const NETWORKS = [
   { prefix: '192.0.2.0/29', gateways: ['192.0.2.1'], nameServers: ['192.0.2.2'] },
-  { prefix: '192.0.2.8/31' },
+  { prefix: '192.0.2.8/31', isSubnet: true },
   { prefix: '2001:db8::/64', gateways: ['2001:db8::1'] },
 ]
 const TAKEN = takenAddresses({ nodes: new Map([['n', NODE]]), peers: [] }, NETWORKS, {

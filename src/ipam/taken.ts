@@ -43,6 +43,9 @@ export type InUseHints = Readonly<{
   interfaces?: Iterable<readonly [node: string, addresses: readonly InterfaceAddress[]]>
 }>
 
+/** A network of the nodes. `isSubnet`: it is known to be a whole subnet, although none of its hosts is listed. */
+export type NodeNetwork = KnownNetwork & Readonly<{ isSubnet?: boolean }>
+
 /** By the canonical text of the address. */
 export type TakenAddresses = ReadonlyMap<string, Taken>
 
@@ -56,7 +59,7 @@ const MIN_PROXY_ANSWERS = 4
 /** If several have one address, the row that is first in the table counts. */
 export function takenAddresses(
   configured: ConfiguredHosts | null,
-  networks: readonly KnownNetwork[] = [],
+  networks: readonly NodeNetwork[] = [],
   { answers = [], interfaces = [] }: InUseHints = {},
 ): TakenAddresses {
   const taken = new Map<string, Taken>()
@@ -65,10 +68,11 @@ export function takenAddresses(
   }
   for (const { name, addresses } of configured?.nodes.values() ?? [])
     for (const ip of addresses) add(ip, { by: 'node', what: `the address of Node ${name}` })
-  for (const { prefix, nodeAddresses = [], gateways = [], nameServers = [] } of networks) {
+  for (const { prefix, nodeAddresses = [], gateways = [], nameServers = [], isSubnet } of networks) {
     for (const text of nodeAddresses) add(parseIp(text), { by: 'node', what: 'the address of a node' })
     for (const text of gateways) add(parseIp(text), { by: 'gateway', what: 'a gateway of the nodes' })
-    const [first, last] = endsOf(prefix)
+    // Any other prefix is only an on-link route, such as one for the pool itself, and all of its addresses are usable.
+    const [first, last] = isSubnet || nodeAddresses.length + gateways.length > 0 ? endsOf(prefix) : []
     add(first, { by: 'network', what: `the first address of the network ${prefix}` })
     add(last, { by: 'network', what: `the last address of the network ${prefix}` })
     for (const text of nameServers)

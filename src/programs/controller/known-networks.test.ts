@@ -28,7 +28,8 @@ test('a network outlasts its speaker for a while, and a stranger does not', asyn
 test('a speaker in wrong hands cannot fill the memory with objects of ever new names', () => {
   const { tell, taken } = rig()
   for (let at = 0; at < 2 * MOST_TELLERS; at++) {
-    tell('applied', { networks: [{ prefix: `10.${at >> 8}.${at & 255}.0/24` }] }, `speaker-${at}`)
+    const first = `10.${at >> 8}.${at & 255}.0`
+    tell('applied', { networks: [{ prefix: `${first}/24`, gateways: [first] }] }, `speaker-${at}`)
     if (at % 2 === 0) tell('deleted', {}, `speaker-${at}`)
   }
   assert.equal(taken().length, 2 * MOST_TELLERS)

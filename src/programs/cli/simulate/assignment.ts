@@ -9,12 +9,11 @@ import { ALLOCATED_FROM_POOL, withHolding } from '../../../ipam/converge.ts'
 import type { Ledger, PoolCounters } from '../../../ipam/ledger.ts'
 import type { Refusal } from '../../../ipam/refusal.ts'
 import type { ServiceEvent } from '../../../ipam/review.ts'
-import { takenAddresses } from '../../../ipam/taken.ts'
+import { type NodeNetwork, takenAddresses } from '../../../ipam/taken.ts'
 import { formatIp, parseIp } from '../../../lib/ip.ts'
 import { type KubeObject, RESERVATION } from '../../../lib/object.ts'
 import type { Problem } from '../../../lib/problem.ts'
 import type { Model } from '../../../model/model.ts'
-import type { KnownNetwork } from '../../../model/network.ts'
 import { handles, listedPart, type Service } from '../../../model/service.ts'
 import { holdingOf } from '../../controller/holding.ts'
 import { standInFor } from '../../controller/services.ts'
@@ -43,7 +42,7 @@ type Present = { readonly object: KubeObject; service: Service }
 
 export class Assigner {
   readonly #classes: readonly string[]
-  readonly #networks: readonly KnownNetwork[]
+  readonly #networks: readonly NodeNetwork[]
   /** The Services that we handle, and stand-ins for those that cannot be read. */
   readonly #drafts = new Map<string, Draft>()
   /** Keys of the LoadBalancers of other classes. */
@@ -59,7 +58,7 @@ export class Assigner {
   #nowMs = 0
 
   /** `classes` is the value of --lb-class; `networks` are those of --networks. */
-  constructor(classes: readonly string[], networks: readonly KnownNetwork[] = [], namespace = '') {
+  constructor(classes: readonly string[], networks: readonly NodeNetwork[] = [], namespace = '') {
     this.#namespace = namespace
     this.#promises = new StoredPromises(namespace)
     this.#networks = networks

@@ -65,7 +65,9 @@ export type Result = Readonly<{
 
 /** Pure. Throws UsageFault if the arguments name an object or node that no step contains. */
 export function simulate(steps: readonly SimulationStep[], settings: Settings): Result {
-  const networks = [...settings.networks.values()].flat().map((network) => ({ prefix: formatCidr(network) }))
+  const networks = [...settings.networks.values()]
+    .flat()
+    .map((network) => ({ prefix: formatCidr(network), isSubnet: true }))
   const assigner = new Assigner(settings.classes, networks, settings.namespace)
   const scenes: Scene[] = []
   const nodes = new Set<string>()
