@@ -48,16 +48,23 @@ export function selectProbeSource(link: Link, target: string, roles: AddressRole
  * The kernel does not record who added an address, so floating addresses are recognised by their form. The Node's address
  * is permanent and comes first. Any other address counts only if it is the first one in its subnet: keepalived, kube-vip and
  * Pacemaker add a /32, or a further address in a subnet that the link already has.
+ *
+ * A kubelet without --node-ip may take a floating address for that of the Node. So the Node's address gives way if it has the
+ * form of a floating one, and lies in the subnet of an address that does not.
  */
 function listPermanentAddresses({ addresses }: Link, nodeAddress: string | null): readonly Candidate[] {
   const candidates = addresses.flatMap((one) => {
     const subnet = protocolOf(one.address) === 'arp' ? parseCidr(`${one.address}/${one.prefixBits}`) : undefined
     return subnet ? { ...one, subnet } : []
   })
-  const permanent = candidates.filter(({ address }) => address === nodeAddress)
-  for (const candidate of candidates) {
-    if (candidate.mayFloat || candidate.prefixBits === WIDTH.ipv4) continue
-    if (!permanent.some(({ subnet }) => overlap(rangeOf(subnet), rangeOf(candidate.subnet)))) permanent.push(candidate)
-  }
+  const fixed = candidates.filter(({ mayFloat, prefixBits }) => !mayFloat && prefixBits < WIDTH.ipv4)
+  const permanent = candidates.filter(
+    (one) => one.address === nodeAddress && (fixed.includes(one) || !overlapsAny(one, fixed)),
+  )
+  for (const candidate of fixed) if (!overlapsAny(candidate, permanent)) permanent.push(candidate)
   return permanent
+}
+
+function overlapsAny(one: Candidate, others: readonly Candidate[]): boolean {
+  return others.some(({ subnet }) => overlap(rangeOf(subnet), rangeOf(one.subnet)))
 }
