@@ -7,8 +7,9 @@
  * the fallback, unless its interface has a strict filter: the connection would hang there instead of being reset.
  */
 import { type Family, type Ip, parseIp, sameIp, WIDTH } from '../../../lib/ip.ts'
-import type { Link } from '../../../lib/net.ts'
+import { type Link, networksOf } from '../../../lib/net.ts'
 import { onLink } from '../../../lib/on-link.ts'
+import { contains } from '../../../lib/prefix.ts'
 import { list } from '../../../model/wording.ts'
 import type { ForwardingMetadata } from '../ring/forwarding-metadata.ts'
 import type { LinkedNode } from './surroundings.ts'
@@ -47,14 +48,22 @@ export function describeOwnLinks(
   const hasInternalIp = (link: Link, family: Family) =>
     internalIps.some((ip) => ip.family === family && onLink(ip, links)?.link === link)
   const addresses = (['ipv4', 'ipv6'] as const).flatMap((family) =>
-    links.flatMap((link) => {
-      if (hasInternalIp(link, family)) return []
-      // Some network plugins put a host address on the interface of each Pod, and those must not change the metadata.
-      const usable = link.addresses.filter(({ mayFloat, prefixBits }) => !mayFloat && prefixBits < WIDTH[family])
-      return usable.map(({ address }) => parseIp(address)).find((ip) => ip?.family === family) ?? []
-    }),
+    links.flatMap((link) => (hasInternalIp(link, family) ? [] : (selectOwnAddress(link, family) ?? []))),
   )
   return { addresses, isStrict: links.some((link) => hasInternalIp(link, 'ipv4') && isStrict(link.name)) }
+}
+
+/**
+ * A /32 or /128 counts only inside an on-link route, because some network plugins put one on the interface of each Pod. It
+ * comes last, because floating addresses have that form, too.
+ */
+function selectOwnAddress(link: Link, family: Family): Ip | undefined {
+  const networks = networksOf([link])
+  return link.addresses
+    .filter(({ mayFloat }) => !mayFloat)
+    .toSorted((a, b) => Number(a.prefixBits === WIDTH[family]) - Number(b.prefixBits === WIDTH[family]))
+    .flatMap(({ address }) => parseIp(address) ?? [])
+    .find((ip) => ip.family === family && networks.some((network) => contains(network, ip)))
 }
 
 /** `nodes`: the nodes of one family with their InternalIPs. `known`: the result of `findIngressLinks`. */
