@@ -15,6 +15,7 @@ const makeLink = (name: string, address: string, prefixBits = 24): Link => ({
   name,
   addresses: [{ address, prefixBits }],
 })
+const withRoute = (link: Link, prefix: string): Link => ({ ...link, onLinkPrefixes: [prefix] })
 const LINKS = [UPLINK, makeLink('ext0', '172.16.0.1'), makeLink('docker0', '172.17.0.1')]
 
 const advertiseOn = (...interfaces: readonly string[]) => [{ ...l2Ad(['a']), interfaces }]
@@ -99,7 +100,6 @@ test('describeOwnLinks leaves out the InternalIP, floating addresses and host ad
 })
 
 test('describeOwnLinks takes a host address that an on-link route contains, unless the link has another address', () => {
-  const withRoute = (link: Link, prefix: string): Link => ({ ...link, onLinkPrefixes: [prefix] })
   const vipFirst = [
     { address: '172.18.0.9', prefixBits: 32 },
     { address: '172.18.0.1', prefixBits: 24 },
