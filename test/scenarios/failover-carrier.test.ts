@@ -3,10 +3,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { BROADCAST_MAC, encode } from '../../src/l2/arp.ts'
+import { ROUND_INTERVAL_MS } from '../../src/l2/burst.ts'
 import { parseIp } from '../../src/lib/ip.ts'
 import { supervise } from '../../src/lib/supervise.ts'
 import type { SpeakerNode } from '../sim/speaker-node.ts'
-import { type LinkSketch, linkOf, SpeakerCluster, serviceObjects } from '../sim/speaker-node-cluster.ts'
+import { type LinkSketch, linkOf, type NodeSettings, SpeakerCluster, serviceObjects } from '../sim/speaker-node-cluster.ts'
 
 const THREE_NODES = { nodes: 3, services: 12 }
 const CLIENT_LINK = { name: 'eth1', addresses: [{ address: '10.20.255.1', prefixBits: 16 }] }
@@ -31,6 +32,13 @@ function listClaims(node: SpeakerNode): string[] {
 
 function countEvents({ log }: SpeakerNode, event: string): number {
   return log.filter((line) => line.event === event).length
+}
+
+/** Delivers a gratuitous ARP packet for `ip` to the node's client link. */
+function receiveGratuitousArp(node: SpeakerNode, address: string, mac: string): void {
+  const ip = Number(parseIp(address)?.bits)
+  const frame = { source: mac, senderMac: mac, senderIp: ip, targetMac: BROADCAST_MAC, targetIp: ip }
+  node.receive('eth1', encode({ operation: 'request', destination: BROADCAST_MAC, ...frame }))
 }
 
 const OUTAGES = [
@@ -194,10 +202,10 @@ test('with two NICs, a node without its memberlist link yields to the peers that
   unplug(cluster, node, [UNPLUGGED, CLIENT_LINK])
   await cluster.advance(500)
   const sendGratuitousArp = async (mac: string) => {
-    const ip = Number(parseIp(own[0] ?? '')?.bits)
-    const frame = { source: mac, senderMac: mac, senderIp: ip, targetMac: BROADCAST_MAC, targetIp: ip }
-    node.receive('eth1', encode({ operation: 'request', destination: BROADCAST_MAC, ...frame }))
-    await cluster.advance(1)
+    for (let round = 0; round < 3; round++) {
+      receiveGratuitousArp(node, own[0] ?? '', mac)
+      await cluster.advance(ROUND_INTERVAL_MS)
+    }
   }
   await sendGratuitousArp('02:00:00:00:ff:01')
   assert.deepEqual(cluster.ownedBy(node), own, 'a host outside the cluster takes nothing away')
@@ -234,3 +242,91 @@ test('with a direct cable for the memberlist, the survivor takes over when Kuber
   await cluster.advance(100)
   assert.deepEqual([cluster.node(0).membership.ring.isAlone, cluster.ownedBy(cluster.node(0))], [true, cluster.ips])
 })
+
+/** Starts three nodes with two NICs, and turns off the switch of their memberlist. */
+async function startWithoutSwitch(calm: NodeSettings['calm'] = {}): Promise<SpeakerCluster> {
+  const cluster = await SpeakerCluster.of(THREE_NODES, { links: TWO_NICS, calm })
+  for (const node of cluster.nodes) cluster.cutOff(node)
+  for (const node of cluster.nodes) cluster.plug(node, [UNPLUGGED, CLIENT_LINK])
+  await cluster.advance(500)
+  return cluster
+}
+
+test('without the memberlist switch, a node keeps an address that a peer announced until it noticed the outage', async () => {
+  const cluster = await startWithoutSwitch()
+  const [address = ''] = cluster.ownedBy(cluster.node(0))
+  for (let round = 0; round < 2; round++) {
+    receiveGratuitousArp(cluster.node(0), address, linkOf(1, 'eth1', 1).mac ?? '')
+    await cluster.advance(ROUND_INTERVAL_MS)
+  }
+  await cluster.advance(5000)
+  assert.deepEqual(cluster.notOwnedOnce(), [])
+})
+
+test('without the memberlist switch, addresses that follow their Pods to a peer take no other address along', async () => {
+  const cluster = await startWithoutSwitch()
+  const addresses = ['10.20.9.1', '10.20.9.2', '10.20.9.3']
+  const putPod = (ip: string, node: number) => {
+    for (const object of serviceObjects(ip, {}, { node, isLocal: true })) cluster.api.put(object)
+  }
+  for (const ip of addresses) putPod(ip, 0)
+  for (const ip of addresses) {
+    await cluster.advance(1500)
+    // The peer learns of the new endpoint first.
+    receiveGratuitousArp(cluster.node(0), ip, linkOf(1, 'eth1', 1).mac ?? '')
+    putPod(ip, 1)
+  }
+  await cluster.advance(5000)
+  assert.deepEqual(cluster.notOwnedOnce(), [])
+})
+
+for (const spreads of [false, true]) {
+  test(`a drain that no peer can hear of waits for the memberlist switch, with even spread ${spreads ? 'on' : 'off'}`, async () => {
+    const cluster = await startWithoutSwitch({ spreads })
+    cluster.drain(0)
+    await cluster.advance(5000)
+    assert.deepEqual(cluster.notOwnedOnce(), [])
+    for (const node of cluster.nodes) replug(cluster, node, TWO_NICS)
+    await cluster.advance(2000)
+    assert.deepEqual([cluster.ownedBy(cluster.node(0)), cluster.notOwnedOnce()], [[], []])
+  })
+}
+
+test('with --l2-failback, every address keeps its node while the restarted memberlist switch does not forward yet', async () => {
+  const cluster = await startWithoutSwitch({ failback: 'manual' })
+  for (const node of cluster.nodes) cluster.plug(node, TWO_NICS)
+  assert.equal(await cluster.until(() => !cluster.isOwnedOnce(), 3000), false)
+  cluster.network.heal()
+  await cluster.advance(2000)
+  assert.deepEqual(cluster.notOwnedOnce(), [])
+})
+
+test('a node that is undrained without its memberlist link leaves its addresses to the peers', async () => {
+  const cluster = await SpeakerCluster.of(THREE_NODES, { links: TWO_NICS })
+  cluster.drain(0)
+  await cluster.advance(4000)
+  unplug(cluster, cluster.node(0), [UNPLUGGED, CLIENT_LINK])
+  await cluster.advance(1000)
+  cluster.drain(0, false)
+  await cluster.advance(5000)
+  assert.deepEqual(cluster.notOwnedOnce(), [])
+})
+
+for (const { title, isPeerLost } of [
+  { title: 'answers again if it is the last survivor', isPeerLost: true },
+  { title: 'leaves its addresses to a live peer', isPeerLost: false },
+]) {
+  test(`a node whose client link flaps while its memberlist link is down ${title}`, async () => {
+    const cluster = await SpeakerCluster.of({ nodes: 2 }, { links: TWO_NICS })
+    const node = cluster.node(0)
+    unplug(cluster, node, [UNPLUGGED, { ...CLIENT_LINK, carrier: false }])
+    if (isPeerLost) {
+      cluster.crash(cluster.node(1))
+      cluster.putOutOfService(1)
+    }
+    await cluster.advance(10_000)
+    cluster.plug(node, [UNPLUGGED, CLIENT_LINK])
+    await cluster.advance(500)
+    assert.deepEqual([cluster.ownedBy(node), cluster.notOwnedOnce()], [isPeerLost ? cluster.ips : [], []])
+  })
+}

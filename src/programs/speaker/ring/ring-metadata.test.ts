@@ -142,3 +142,14 @@ test('many interfaces leave less room for gates, and the first of these stay', (
     assert.deepEqual(told, new Set(ports.slice(0, told.size)))
   }
 })
+
+test('encodeMetadata keeps the first MAC addresses, however many health checks the tenants ask for', () => {
+  const gates: GateStates = new Map(
+    Array.from({ length: 400 }, (_, at) => [gateKey({ port: 1 + at, path: '/' }), 'passing']),
+  )
+  const macs = ['02:00:00:00:00:01', '02:00:00:00:00:02', '02:00:00:00:00:03', '02:00:00:00:00:04']
+  const many = networks(...Array.from({ length: 16 }, (_, at) => `10.0.${at}.0/24`))
+  const addresses = many.map(({ family, first }) => ({ family, bits: first + 1n }))
+  const bytes = encodeMetadata({ ...BARE, gates, macs, networks: many, forwarding: { addresses, isStrict: false } })
+  assert.deepEqual(decodeMetadata(bytes)?.macs, macs)
+})
