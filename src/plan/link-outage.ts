@@ -10,25 +10,43 @@ import type { AnnouncedService } from '../model/service.ts'
 import { type BgpPlan, planBgp } from './bgp.ts'
 import { type L2Plan, planL2, surveyL2 } from './l2.ts'
 import { silence } from './silence.ts'
-import type { LinkOutage, Site } from './world.ts'
+import type { LinkOutage, Site, World } from './world.ts'
+
+/**
+ * Returns the world with this node's drain and failback state as its peers last heard them. While all nodes keep their addresses,
+ * acting on a change that the peers cannot hear of would leave an address with no owner, or with two.
+ */
+export function restorePublishedState(world: World): World {
+  const { peers, published } = world.linkOutage ?? {}
+  if (peers !== 'listed' || !published) return world
+  const { node, isDrained } = published
+  const drained = new Set(world.drained)
+  if (isDrained) drained.add(node)
+  else drained.delete(node)
+  const seniority = world.seniority && published.seniority && new Map(world.seniority).set(node, published.seniority)
+  return { ...world, drained, seniority }
+}
 
 /** Returns the result of `planL2`, without the claims that `world.linkOutage` forbids. */
 export function planL2DuringOutage(service: AnnouncedService, endpoints: readonly Endpoint[], site: Site): L2Plan {
-  const plan = planL2(service, endpoints, site)
   const { world, node } = site
+  const plan = planL2(service, endpoints, { ...site, world: restorePublishedState(world) })
   const outage = world.linkOutage
   if (!outage || !plan.announce || isOnlyNode(site)) return plan
-  if (outage.peers === 'announcing' || (outage.peers === 'unreachable' && world.drained?.has(node))) {
-    const others = { ...world, speakers: listOtherNodes(site), spread: undefined }
-    if (surveyL2(service, endpoints, others).announcer) {
-      return silence('notOwner', `node ${node} cannot reach the memberlist, and leaves ${service.key} to other nodes`)
-    }
+  const canOthersAnnounce = () =>
+    surveyL2(service, endpoints, { ...world, speakers: listOtherNodes(site), spread: undefined }).announcer !== null
+  const yields = outage.peers === 'announcing' || (outage.peers === 'unreachable' && world.drained?.has(node))
+  if (yields && canOthersAnnounce()) {
+    return silence('notOwner', `node ${node} cannot reach the memberlist, and leaves ${service.key} to other nodes`)
   }
-  const { intactLinks } = outage
+  const { intactLinks, restoredLinks = [] } = outage
   if (intactLinks === 'all') return plan
+  // No takeover can have been missed of an address that no other node can announce.
+  const usesRestored = restoredLinks.length > 0 && !canOthersAnnounce()
+  const links = usesRestored ? [...intactLinks, ...restoredLinks] : intactLinks
   const claims = plan.claims.flatMap(({ ip, interfaces }) => {
-    if (interfaces === 'all' && isOnLostNetwork(ip, outage)) return []
-    const usable = intactLinks.filter((name) => interfaces === 'all' || interfaces.includes(name))
+    if (interfaces === 'all' && !usesRestored && isOnLostNetwork(ip, outage)) return []
+    const usable = links.filter((name) => interfaces === 'all' || interfaces.includes(name))
     return usable.length > 0 ? { ip, interfaces: usable } : []
   })
   return claims.length > 0 ? { announce: true, claims } : silence('notOwner', describeOutage(node, outage))

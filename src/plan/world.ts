@@ -25,7 +25,11 @@ export type LinkOutage = Readonly<{
   peers: 'listed' | 'announcing' | 'unreachable'
   /** The interfaces on which the node may still answer. */
   intactLinks: readonly string[] | 'all'
-  /** The networks in which the node has an address, but none on these interfaces. */
+  /** Interfaces that lost their carrier and have it again. The node may have missed a takeover on them. Absent: none. */
+  restoredLinks?: readonly string[]
+  /** What the peers last heard about this node. */
+  published?: Readonly<{ node: string; isDrained: boolean; seniority: Seniority | undefined }> | undefined
+  /** The networks in which the node has an address, but none on the intact interfaces. */
   lostNetworks: readonly Cidr[]
   /** The node announces no BGP routes. */
   withholdsRoutes: boolean

@@ -7,7 +7,7 @@ import type { Log } from '../../lib/log.ts'
 import type { Model } from '../../model/model.ts'
 import { type BgpPlan, planBgp } from '../../plan/bgp.ts'
 import { type L2Plan, planL2, ticketOf } from '../../plan/l2.ts'
-import { planBgpDuringOutage, planL2DuringOutage } from '../../plan/link-outage.ts'
+import { planBgpDuringOutage, planL2DuringOutage, restorePublishedState } from '../../plan/link-outage.ts'
 import { EvenSpread } from '../../plan/spread.ts'
 import { findTerminatingNodes } from '../../plan/terminating.ts'
 import type { Site, World } from '../../plan/world.ts'
@@ -49,9 +49,10 @@ export class Planner {
   *spread(dirty: Set<string>, catalog: Pick<Catalog, 'get'>, world: World): Generator<void> {
     const spread = this.#spread
     if (!spread) return
+    const published = restorePublishedState(world)
     for (const key of Array.from(dirty)) {
       const known = catalog.get(key)
-      const ticket = known ? ticketOf(known.service, known.endpoints, world) : null
+      const ticket = known ? ticketOf(known.service, known.endpoints, published) : null
       for (const moved of spread.set(key, ticket)) dirty.add(moved)
       yield
     }

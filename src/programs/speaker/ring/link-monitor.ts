@@ -60,6 +60,7 @@ export class LinkMonitor {
   #outage: LinkOutage | undefined
   /** The links that last had the address. DHCP clients and network managers remove it when the carrier is lost. */
   #linkNames: readonly string[] = []
+  #published: LinkOutage['published']
   #hasJoined = false
   readonly #listeners: (() => void)[] = []
   #rejoin = new AbortController()
@@ -101,7 +102,7 @@ export class LinkMonitor {
     this.#firstJoin.resolve()
   }
 
-  /** Call this when a peer announces an address that this node announces, too. */
+  /** Call this when peers have taken over addresses that this node still announces. */
   reportTakeover(): void {
     this.#dispatch({ type: 'takeover' })
   }
@@ -139,6 +140,10 @@ export class LinkMonitor {
     if (hasCarrier && this.#state.phase === 'connected') return
     if (!hasCarrier && !this.isDetectionSuspended) gossip().revokeRecentDeaths(MAX_CARRIER_DELAY_MS)
     const self = ring.members().find(({ name }) => name === node)
+    const metadata = self && decodeMetadata(self.meta)
+    if (!this.isDetectionSuspended) {
+      this.#published = metadata ? { node, isDrained: metadata.drained, seniority: metadata.seniority } : undefined
+    }
     this.#dispatch({
       type: 'observed',
       nowMs,
@@ -146,7 +151,7 @@ export class LinkMonitor {
       otherLinks: this.#listOtherLinks().map(({ name }) => name),
       hasJoined: this.#hasJoined,
       hasLivePeer: ring.others().length > 0,
-      lacksBgpSession: (self && decodeMetadata(self.meta)?.unheard) ?? false,
+      lacksBgpSession: metadata?.unheard ?? false,
     })
   }
 
@@ -194,11 +199,11 @@ export class LinkMonitor {
     if (state.phase === 'isolated') {
       return { link, peers: 'unreachable', intactLinks: 'all', lostNetworks: [], withholdsRoutes: false }
     }
-    const { peers, intactLinks, withholdsRoutes } = state
+    const { peers, intactLinks, restoredLinks, withholdsRoutes } = state
     const intact = networksOf(this.#listOtherLinks().filter(({ name }) => intactLinks.includes(name)))
     const lost = networksOf(this.#options.links.list().filter(({ name }) => !intactLinks.includes(name)))
     const lostNetworks = lost.filter((network) => !intact.some((other) => sameCidr(network, other)))
-    return { link, peers, intactLinks, lostNetworks, withholdsRoutes }
+    return { link, peers, intactLinks, restoredLinks, lostNetworks, withholdsRoutes, published: this.#published }
   }
 
   async #runRejoin(signal: AbortSignal): Promise<void> {

@@ -13,7 +13,14 @@ const UP: LinkObservation = {
   lacksBgpSession: false,
 }
 const DOWN = { ...UP, hasCarrier: false }
-const OUTAGE = { startMs: 500, peers: 'listed', hadPeers: true, intactLinks: ['eth1'], withholdsRoutes: false } as const
+const OUTAGE = {
+  startMs: 500,
+  peers: 'listed',
+  hadPeers: true,
+  intactLinks: ['eth1'],
+  restoredLinks: [],
+  withholdsRoutes: false,
+} as const
 const NO_CARRIER = { ...OUTAGE, phase: 'noCarrier' } as const
 const REJOINING = { ...OUTAGE, phase: 'rejoining' } as const
 const ISOLATED = { phase: 'isolated' } as const
@@ -66,6 +73,12 @@ const CASES: readonly Readonly<{ title: string; from: LinkState; event: LinkEven
     from: NO_CARRIER,
     event: { ...UP, otherLinks: ['eth1', 'eth0.7'] },
     to: REJOINING,
+  },
+  {
+    title: 'notes a link that returns before the memberlist link',
+    from: { ...NO_CARRIER, intactLinks: [] },
+    event: DOWN,
+    to: { ...NO_CARRIER, intactLinks: [], restoredLinks: ['eth1'] },
   },
   {
     title: 'withholds routes when the last BGP session ends',

@@ -20,6 +20,8 @@ type Outage = Readonly<{
   hadPeers: boolean
   /** The other interfaces that have kept their carrier throughout. A VLAN on the same NIC has not. */
   intactLinks: readonly string[]
+  /** The other interfaces whose carrier has returned while the memberlist's link had none. */
+  restoredLinks: readonly string[]
   /** Whether routes wait for the rejoin. A BGP session that survives keeps them, since a withdrawal would rehash ECMP. */
   withholdsRoutes: boolean
 }>
@@ -79,6 +81,7 @@ function beginOutage(observation: LinkObservation, peers: LinkOutage['peers']): 
     peers,
     hadPeers: observation.hasLivePeer || peers !== 'listed',
     intactLinks: observation.otherLinks,
+    restoredLinks: [],
     withholdsRoutes: observation.lacksBgpSession,
   }
 }
@@ -88,6 +91,9 @@ function observeOutage(outage: Outage, { hasCarrier, otherLinks, lacksBgpSession
     ...outage,
     phase: hasCarrier ? 'rejoining' : 'noCarrier',
     intactLinks: outage.intactLinks.filter((name) => otherLinks.includes(name)),
+    restoredLinks: otherLinks.filter((name) =>
+      hasCarrier ? outage.restoredLinks.includes(name) : !outage.intactLinks.includes(name),
+    ),
     // A session that comes up without this carrier runs over another link. One that comes up with it has to wait.
     withholdsRoutes: lacksBgpSession || (hasCarrier && outage.withholdsRoutes),
   }

@@ -34,6 +34,7 @@ import { Ring } from './ring.ts'
 import { type RingConfig, ringSettings } from './ring-config.ts'
 import { decodeMetadata } from './ring-metadata.ts'
 import type { WatchHooks } from './ring-watch.ts'
+import { TakeoverDetector } from './takeover-detector.ts'
 
 export type MembershipOptions = Readonly<{
   config: RingConfig
@@ -124,8 +125,10 @@ export async function openMembership(options: MembershipOptions): Promise<OpenMe
     // Peers may have announced addresses that this node never gave up on another link.
     onRejoined: () => responder.announceAgain(),
   })
-  responder.onConflict(({ mac }) => {
-    if (linkMonitor.isDetectionSuspended && ring.hasMac(mac)) linkMonitor.reportTakeover()
+  const takeovers = new TakeoverDetector((ip) => responder.has(ip))
+  responder.onConflict(({ ip, mac }) => {
+    if (!linkMonitor.isDetectionSuspended || !ring.hasMac(mac)) return
+    if (takeovers.recordConflict(ip, clock.monotonicMs())) linkMonitor.reportTakeover()
   })
   ring.say({ spreads: options.spreads ?? false, prefersReady: options.prefersReady ?? true })
   log.info('the ring of speakers is set up', { event: 'ringSettings', details: ringSettings(config) })

@@ -45,6 +45,8 @@ export const METADATA_BYTES = 512
 export const GATE_BYTES = 384
 /** Part of the rest for networks: 16 of IPv4 with 24 bits, or 7 of IPv6 with 64 bits. */
 const NETWORK_BYTES = 64
+/** Gates leave room for this many MAC addresses, by which a node without its memberlist link recognises its peers. */
+const MIN_MACS = 4
 
 export type Metadata = Readonly<{
   /** The speaker has planned everything, and answers for its addresses. */
@@ -149,7 +151,8 @@ export function encodeMetadata(metadata: Metadata): Uint8Array {
   put(KINDS.lacking, encodeNames(lacking))
   put(KINDS.unusable, (metadata.unusable ?? []).map(encodeUnusable))
   if (metadata.forwarding) put(KINDS.forwarding, encodeForwardingMetadata(metadata.forwarding), MAX_FORWARDING_BYTES)
-  const room = Math.min(GATE_BYTES, METADATA_BYTES - out.length - 3)
+  const macBytes = 3 + 6 * Math.min(macs.length, MIN_MACS)
+  const room = Math.min(GATE_BYTES, METADATA_BYTES - out.length - 3 - macBytes)
   const told = gatesThatFit([...gates.keys()], room)
   put(KINDS.gates, [encodeGates(new Map(told.map((gate) => [gate, gates.get(gate) ?? 'pending'])))])
   put(
