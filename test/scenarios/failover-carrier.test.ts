@@ -34,6 +34,14 @@ function countEvents({ log }: SpeakerNode, event: string): number {
   return log.filter((line) => line.event === event).length
 }
 
+/** Planning takes real time, which a few simulated timers do not provide on a busy machine. */
+async function advanceAndPlan(cluster: SpeakerCluster, byMs: number): Promise<void> {
+  for (let elapsedMs = 0; elapsedMs < byMs; elapsedMs += 10) {
+    await Promise.all(cluster.nodes.map(({ speaker }) => speaker.settled()))
+    await cluster.advance(10)
+  }
+}
+
 /** Delivers a gratuitous ARP packet for `ip` to the node's client link. */
 function receiveGratuitousArp(node: SpeakerNode, address: string, mac: string): void {
   const ip = Number(parseIp(address)?.bits)
@@ -239,7 +247,7 @@ test('with a direct cable for the memberlist, the survivor takes over when Kuber
   cluster.plug(cluster.node(0), [UNPLUGGED, CLIENT_LINK])
   await cluster.advance(5000)
   cluster.putOutOfService(1)
-  await cluster.advance(100)
+  await advanceAndPlan(cluster, 100)
   assert.deepEqual([cluster.node(0).membership.ring.isAlone, cluster.ownedBy(cluster.node(0))], [true, cluster.ips])
 })
 
@@ -326,7 +334,7 @@ for (const { title, isPeerLost } of [
     }
     await cluster.advance(10_000)
     cluster.plug(node, [UNPLUGGED, CLIENT_LINK])
-    await cluster.advance(500)
+    await advanceAndPlan(cluster, 500)
     assert.deepEqual([cluster.ownedBy(node), cluster.notOwnedOnce()], [isPeerLost ? cluster.ips : [], []])
   })
 }
