@@ -114,7 +114,7 @@ export const CHECKS: readonly Check[] = [
   onNodes('nodes', 'the nodes have the interfaces that advertisements name', 'interfaceMissing'),
   onNodes('nodes', 'the interfaces for Layer 2 have a carrier', 'noCarrier'),
   onNodes('nodes', 'no node waits to get its addresses back', 'nodeWaits'),
-  onNodes('nodes', 'nothing hinders the search for open connections', 'connectionsOff'),
+  onNodes('nodes', 'nothing hinders the search for open connections', 'connectionsOff', 'connectionsResetRisk'),
   {
     group: 'nodes',
     title: 'no node lacks the program that keeps connections',

@@ -26,6 +26,7 @@ export const NODE_CODES = {
   addressConflict: 'error',
   proxyArp: 'warning',
   connectionsOff: 'warning',
+  connectionsResetRisk: 'warning',
   connectionsProgramMissing: 'warning',
 } as const satisfies Record<string, Finding['severity']>
 

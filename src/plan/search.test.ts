@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { bgpAd, l2Ad, node, peer, ready, service, world } from '../../test/plan/sample-world.ts'
 import { rankingOf } from './election.ts'
-import { planSearch } from './search.ts'
+import { planSearch, type ResetRisk } from './search.ts'
 import { NodeSegment } from './segment.ts'
 
 /** Nodes are numbered by their place in the election, which is also the order of their addresses here. */
@@ -34,7 +34,7 @@ function planAt({
   elsewhere = [],
   routed,
   moved,
-}: Sketch): Readonly<{ hops: number[]; returnTo: number | undefined }> {
+}: Sketch): Readonly<{ hops: number[]; returnTo: number | undefined; resetRisk: ResetRisk | undefined }> {
   const names = rankingOf({ candidates: Array.from({ length: nodes }, (_, at) => `n${at}`), ads: [], ip: '10.0.0.1' })
   const named = (numbers: readonly number[]) => numbers.map((at) => names[at] ?? '')
   const ads = routed ? { bgp: [bgpAd(names)], peers: [peer('tor', names)] } : { l2: [l2Ad(names)] }
@@ -61,7 +61,7 @@ function planAt({
   }))
   const [search] = planSearch(asked, endpoints, site).searches
   const hops = search?.ask.map(({ name }) => names.indexOf(name)) ?? []
-  return { hops, returnTo: search?.returnTo && names.indexOf(search.returnTo.name) }
+  return { hops, resetRisk: search?.resetRisk, returnTo: search?.returnTo && names.indexOf(search.returnTo.name) }
 }
 
 const CASES: readonly (readonly [string, Sketch, readonly number[]])[] = [
@@ -106,7 +106,7 @@ for (const [name, sketch, expected] of CASES) {
 /** Follows a packet that no node claims, and returns the node whose kube-proxy gets it. */
 function findLastNode(sketch: Sketch): number {
   let me = sketch.me
-  for (let hop = 0; hop < 4; hop++) {
+  for (let hop = 0; hop < 4 && !sketch.bare?.includes(me); hop++) {
     const { hops, returnTo } = planAt({ ...sketch, me })
     const next = hops.length === 0 ? undefined : (hops[hop] ?? returnTo)
     if (next === undefined) break
@@ -125,5 +125,20 @@ for (const nodes of [1, 2, 3, 4, 5, 6, 30]) {
       all.map((me) => findLastNode({ me, nodes, routed: true })),
       all,
     )
+  })
+}
+
+const SIX_PODS = { me: 2, nodes: 6, pods: [0, 1, 2, 3, 4, 5], routed: true } as const
+const RISKS: readonly Readonly<{ title: string; sketch: Sketch; risk?: ResetRisk }>[] = [
+  { title: 'all targets have the rules', sketch: { me: 0, pods: [0, 1, 2] } },
+  { title: 'a target lacks the rules', sketch: { me: 0, pods: [0, 1, 2], bare: [2] }, risk: 'targetWithoutRules' },
+  { title: 'six nodes announce by BGP', sketch: SIX_PODS },
+  { title: 'one of four nodes is drained', sketch: { ...SIX_PODS, pods: [0, 1, 2, 3], drained: [3] } },
+  { title: 'one of six nodes is drained', sketch: { ...SIX_PODS, drained: [4] }, risk: 'tooManyNodes' },
+  { title: 'one of six Pods terminates', sketch: { ...SIX_PODS, terminating: [4] }, risk: 'tooManyNodes' },
+]
+for (const { title, sketch, risk } of RISKS) {
+  test(`planSearch reports a risk of resets where an unclaimed packet does not return: ${title}`, () => {
+    assert.deepEqual([planAt(sketch).resetRisk, findLastNode(sketch) === sketch.me], [risk, risk === undefined])
   })
 }

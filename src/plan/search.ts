@@ -51,7 +51,12 @@ export type Search = Readonly<{
   ask: readonly SegmentNode[]
   /** Gets a packet that is still unclaimed after three hops. Unset: kube-proxy on this node gets it. */
   returnTo?: SegmentNode | undefined
+  /** Why an unclaimed packet may not return to this node, whose Pod could have resumed the connection. */
+  resetRisk?: ResetRisk | undefined
 }>
+
+/** `targetWithoutRules`: a forwarding target keeps the packet. `tooManyNodes`: the last target cannot tell where it came from. */
+export type ResetRisk = 'targetWithoutRules' | 'tooManyNodes'
 
 export type SearchPlan = ForwardingHistory & Readonly<{ searches: readonly Search[] }>
 
@@ -98,11 +103,30 @@ export function planSearch(service: AnnouncedService, endpoints: readonly Endpoi
     const ranked = () => inSegment(rankingOf({ ...ballot, candidates: able.map(({ name }) => name) }))
     const terminating = inSegment([...findTerminatingNodes(service, endpoints, world)].filter(isSelected))
     const scene = { me, segment, able, terminating, owners: listTargets(owners), ranked }
-    if (bgp.length === 0) return { ip, ask: askOnLayer2(scene), returnTo: findLayer2ReturnNode(scene, hasPods) }
+    // With policy Cluster a connection is masqueraded, so it does not survive the loss of its entry without forwarding either.
+    const withRisk = (search: Search, isOneWay = false): Search =>
+      pods?.has(node) ? { ...search, resetRisk: findResetRisk(search.ask, isOneWay) } : search
+    if (bgp.length === 0) {
+      const search = { ip, ask: askOnLayer2(scene), returnTo: findLayer2ReturnNode(scene, hasPods) }
+      return site.answers ? withRisk(search) : search
+    }
     const routed = { ...scene, able: addFormerAnnouncers(scene, listTargets(former)) }
-    return { ip, ask: askByBgp(routed), returnTo: findBgpReturnNode(routed, hasPods) }
+    const search = { ip, ask: askByBgp(routed), returnTo: findBgpReturnNode(routed, hasPods) }
+    return withRisk(search, hasDetour(routed))
   })
   return { searches, owners, announcers }
+}
+
+function findResetRisk(targets: Nodes, isOneWay: boolean): ResetRisk | undefined {
+  if (targets.some(({ asksOn }) => !asksOn)) return 'targetWithoutRules'
+  return isOneWay && targets.length > 0 ? 'tooManyNodes' : undefined
+}
+
+/** Whether `askByBgp` sends the third hop to a node that all others share, and which therefore cannot return the packet. */
+function hasDetour({ segment, able, terminating, owners }: Scene): boolean {
+  if (able.length <= MOST_TRIES) return false
+  const hasWithdrawn = terminating.length > 0 && terminating.length < able.length
+  return hasWithdrawn || owners.length > 0 || segment.staying(able).length < able.length
 }
 
 /** Adds former announcers to the nodes that may announce, as long as a packet can still visit all of them. */

@@ -10,7 +10,7 @@ import { type Link, type Links, networksOf } from '../../../lib/net.ts'
 import type { Model } from '../../../model/model.ts'
 import { type AnnouncedService, keptPorts } from '../../../model/service.ts'
 import { holdingOf } from '../../../plan/eligibility.ts'
-import { advertisementsOf, planSearch } from '../../../plan/search.ts'
+import { advertisementsOf, planSearch, type ResetRisk } from '../../../plan/search.ts'
 import { NodeSegment } from '../../../plan/segment.ts'
 import type { Site, World } from '../../../plan/world.ts'
 import type { Known } from '../catalog.ts'
@@ -52,6 +52,8 @@ export class Finder {
   readonly #history: AddressHistory
   /** By Service, why some nodes are left out as forwarding targets. Most Services have no entry. */
   readonly #filtered = new Map<string, string>()
+  /** By Service, why forwarding can reset a connection whose conntrack entry was lost. Most Services have no entry. */
+  readonly #resetRisks = new Map<string, ResetRisk>()
   /** By IP family and ingress interfaces. */
   readonly #targets = new Map<string, ForwardingTargets>()
   #forwardingLinks: readonly Link[] = []
@@ -106,6 +108,12 @@ export class Finder {
     return this.#filtered.values().next().value ?? null
   }
 
+  /** The first Service for which forwarding can reset a connection whose conntrack entry was lost; null if there is none. */
+  get resetRisk(): Readonly<{ service: string; cause: ResetRisk }> | null {
+    const [first] = this.#resetRisks
+    return first ? { service: first[0], cause: first[1] } : null
+  }
+
   /** Reads the settings of the kernel again, whose changes cause no event. */
   refresh(): void {
     if (this.#around) this.topology.updateOwn(this.#around.nodes, this.#forwardingLinks)
@@ -123,10 +131,12 @@ export class Finder {
     const ports = finds ? keptPorts(service.ports) : []
     this.#history.assign(service.key, ports.length === 0 ? [] : service.ingress.map(({ ip }) => ip))
     this.#filtered.delete(service.key)
+    this.#resetRisks.delete(service.key)
     if (ports.length === 0) return rules.set(service.key, { finds: [], rejects })
     const site = { world, node, restsOn, segments: this.#chooseSegments(service, world), answers: l2.announce }
     const { searches, ...history } = planSearch(service, endpoints, { ...site, ...this.#history.get(service.key) })
     this.#history.set(service.key, history)
+    for (const { resetRisk } of searches) if (resetRisk) this.#resetRisks.set(service.key, resetRisk)
     const all = searches.flatMap(({ ip, ask: nodes, returnTo }) => {
       const ask = (returnTo && nodes.length > 0 ? [...nodes, returnTo] : nodes).map(({ address }) => address)
       return ports.map(({ port }) => ({ ip, port, ask }))
@@ -138,6 +148,7 @@ export class Finder {
   forget(key: string): void {
     this.#history.assign(key, [])
     this.#filtered.delete(key)
+    this.#resetRisks.delete(key)
     this.#options.rules.set(key, NOTHING)
   }
 

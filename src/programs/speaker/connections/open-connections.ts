@@ -104,6 +104,7 @@ export function openConnections(options: ConnectionsOptions): OpenConnections {
       finds: mode === 'find',
       obstacle: finder.obstacle,
       limitation: finder.limitation,
+      resetRisk: finder.resetRisk,
       fault: fault(),
       counters: rules.counters,
     }),

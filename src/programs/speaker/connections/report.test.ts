@@ -5,6 +5,7 @@ import { type SearchReading, searchFindings } from './report.ts'
 
 const counters = { found: 12, passed: 90, limited: 0, blocked: 0 }
 const WELL: SearchReading = { finds: true, obstacle: null, limitation: null, fault: null, counters }
+const RISK = { resetRisk: { service: 'shop/web', cause: 'tooManyNodes' } } as const
 const blocked = (count: number) => ({ counters: { ...counters, blocked: count } })
 
 const CASES: readonly (readonly [string, Partial<SearchReading>, Partial<SearchReading>, RegExp])[] = [
@@ -26,6 +27,8 @@ const CASES: readonly (readonly [string, Partial<SearchReading>, Partial<SearchR
     { limitation: 'strict' },
     /^connections 12 found,connectionsOff strict$/,
   ],
+  ['a risk of resets that has just begun', {}, RISK, /^connections 12 found$/],
+  ['a risk of resets that lasts', RISK, RISK, /,connectionsResetRisk a connection to shop\/web .* at most 4 nodes/],
   ['the firewall was opened', blocked(2), blocked(2), /^connections 12 found$/],
 ]
 for (const [name, before, now, expected] of CASES) {

@@ -5,6 +5,7 @@ import { foundCondition } from '../../../advice/kept-connections.ts'
 import { NODE_CODES, type NodeCode } from '../../../advice/node-codes.ts'
 import type { ConnectionCounters } from '../../../connections/codec.ts'
 import type { Clock, Timer } from '../../../lib/clock.ts'
+import { MOST_TRIES, type ResetRisk } from '../../../plan/search.ts'
 
 /** The state of the search at one moment. */
 export type SearchReading = Readonly<{
@@ -14,6 +15,8 @@ export type SearchReading = Readonly<{
   obstacle: string | null
   /** Why the connections of some Service are not forwarded to some nodes. */
   limitation: string | null
+  /** A Service for which forwarding can reset a connection whose conntrack entry was lost. */
+  resetRisk?: Readonly<{ service: string; cause: ResetRisk }> | null
   /** Why the program writes no rules. */
   fault: string | null
   counters: ConnectionCounters
@@ -21,6 +24,11 @@ export type SearchReading = Readonly<{
 
 /** So often at most, a changed count is written to the API server. */
 const READ_MS = 10_000
+
+const RESET_CAUSES: Readonly<Record<ResetRisk, string>> = {
+  targetWithoutRules: 'a forwarding target lacks the rules; turn on connection forwarding on all nodes',
+  tooManyNodes: `one of its nodes is drained, has only terminating Pods or announces it on Layer 2 as well; let at most ${MOST_TRIES} nodes announce it by BGP`,
+}
 
 /** The conditions after two readings. A program that starts again between them is no finding. */
 export function searchFindings(before: SearchReading, now: SearchReading): readonly Finding[] {
@@ -33,7 +41,10 @@ export function searchFindings(before: SearchReading, now: SearchReading): reado
   const isBlocked = counters.blocked > 0 && (counters.blocked > before.counters.blocked || counters.passed === 0)
   // While speakers start, their addresses are not known yet, so a limitation must last for two readings.
   const cause = isBlocked ? blocked : before.limitation && limitation
-  return [foundCondition(counters.found), ...(cause ? [finding('connectionsOff', cause)] : [])]
+  const findings = [foundCondition(counters.found), ...(cause ? [finding('connectionsOff', cause)] : [])]
+  if (!before.resetRisk || !now.resetRisk) return findings
+  const message = `a connection to ${now.resetRisk.service} that loses its conntrack entry is reset instead of resumed, because ${RESET_CAUSES[now.resetRisk.cause]}`
+  return [...findings, finding('connectionsResetRisk', message)]
 }
 
 function finding(code: NodeCode, message: string): Finding {
