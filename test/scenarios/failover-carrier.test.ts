@@ -7,7 +7,13 @@ import { ROUND_INTERVAL_MS } from '../../src/l2/burst.ts'
 import { parseIp } from '../../src/lib/ip.ts'
 import { supervise } from '../../src/lib/supervise.ts'
 import type { SpeakerNode } from '../sim/speaker-node.ts'
-import { type LinkSketch, linkOf, type NodeSettings, SpeakerCluster, serviceObjects } from '../sim/speaker-node-cluster.ts'
+import {
+  type LinkSketch,
+  linkOf,
+  type NodeSettings,
+  SpeakerCluster,
+  serviceObjects,
+} from '../sim/speaker-node-cluster.ts'
 
 const THREE_NODES = { nodes: 3, services: 12 }
 const CLIENT_LINK = { name: 'eth1', addresses: [{ address: '10.20.255.1', prefixBits: 16 }] }
