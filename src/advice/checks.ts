@@ -109,7 +109,12 @@ export const CHECKS: readonly Check[] = [
   },
   onNodes('nodes', 'the reverse-path filter lets clients in', 'reversePathFilter'),
   onNodes('nodes', 'nodes in one network have the same MTU', 'mtuDiffers'),
-  onNodes('nodes', 'no other program speaks BGP with our routers', 'bgpSessionConflict', 'bgpSessionsNotChecked'),
+  onNodes(
+    'nodes',
+    'no other program has a BGP session that a speaker needs',
+    'bgpSessionConflict',
+    'bgpSessionsNotChecked',
+  ),
   onNodes('nodes', 'no other program uses a port of a speaker', 'hostPortInUse'),
   onNodes('nodes', 'the nodes have the interfaces that advertisements name', 'interfaceMissing'),
   onNodes('nodes', 'the interfaces for Layer 2 have a carrier', 'noCarrier'),

@@ -85,8 +85,8 @@ const BRIDGE = link({ index: 20, name: 'br0' })
 const BOND = link({ index: 21, name: 'bond0', hasMaster: true, master: 20 })
 const VRF = link({ index: 22, name: 'red', noArp: true })
 const UNUSABLE: readonly Readonly<{ fields: Partial<Link>; protocol?: 'ndp'; text: RegExp }>[] = [
-  { fields: { hasMaster: true, master: 20 }, text: /^eth0 is a port of br0; name br0$/ },
-  { fields: { hasMaster: true, master: 21 }, text: /^eth0 is a port of bond0; name br0$/ },
+  { fields: { hasMaster: true, master: 20 }, text: /^eth0 is a port of br0; name br0 in spec\.interfaces instead$/ },
+  { fields: { hasMaster: true, master: 21 }, text: /^eth0 is a port of bond0; name br0 in spec\.interfaces instead$/ },
   { fields: { hasMaster: true, master: 22 }, text: /^eth0 is a port of red$/ },
   { fields: { mac: null, noArp: true }, text: /^eth0 is not an Ethernet interface$/ },
   { fields: { noArp: true }, text: /NOARP/ },

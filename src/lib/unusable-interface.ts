@@ -44,7 +44,7 @@ const EXPLANATIONS: Readonly<Record<Exclude<UnusableReason, 'port'>, string>> = 
   socketFailed: "has no packet socket, because the speaker could not open one (see the speaker's log)",
 }
 
-/** Returns the reasons as text, each once, such as "eth0 is a port of br0; name br0". */
+/** Returns the reasons as text, each once, such as "eth0 is a port of br0; name br0 in spec.interfaces instead". */
 export function describeUnusable(interfaces: readonly UnusableInterface[]): string {
   return [...new Set(interfaces.map(describeOne))].join('; ')
 }
@@ -52,5 +52,5 @@ export function describeUnusable(interfaces: readonly UnusableInterface[]): stri
 function describeOne({ name, reason, master, replacement }: UnusableInterface): string {
   if (name === '') return 'there is no Ethernet interface'
   if (reason !== 'port') return `${name} ${EXPLANATIONS[reason]}`
-  return `${name} is a port of ${master || 'another interface'}${replacement && `; name ${replacement}`}`
+  return `${name} is a port of ${master || 'another interface'}${replacement && `; name ${replacement} in spec.interfaces instead`}`
 }

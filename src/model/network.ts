@@ -49,7 +49,7 @@ const MOST_OF_A_ROLE = 8
 export const MOST_STRANGERS = 256
 export const MAX_INTERFACE_ADDRESSES = 64
 export const MAX_PROBED_POOLS = 64
-/** The longest name of an object, with room for the hash that `identifyPool` appends. */
+/** The longest name of an object, plus the length of the hash that `identifyPool` appends. */
 const MAX_NAME_LENGTH = 270
 
 const ROLES = ['nodeAddresses', 'gateways', 'nameServers'] as const

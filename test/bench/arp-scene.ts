@@ -106,7 +106,7 @@ function findResponderThread(): string | undefined {
   )
 }
 
-/** Processor time of the reflex thread so far, in nanoseconds. */
+/** Processor time of the responder thread so far, in nanoseconds. */
 function threadNs(): number {
   return Number(readFileSync(`/proc/self/task/${findResponderThread()}/schedstat`, 'utf8').split(' ')[0])
 }

@@ -70,6 +70,12 @@ const ACCEPTED = [
     notice: /cpu is 0\.05, below the 100m .* loses its addresses/,
   },
   {
+    name: 'a CPU limit of 25m without the failure detector',
+    values: 'speaker: {resources: {limits: {cpu: 25m}}, failureDetector: {interval: 0}}',
+    args: '--port=9120 --secure-port=7472 --l2-watch-interval=0',
+    notice: /cpu is 25m, below the 100m .* starts and reacts slowly/,
+  },
+  {
     name: 'a CPU limit of 0.1',
     values: 'speaker: {resources: {limits: {cpu: 0.1}}}',
     args: '--port=9120 --secure-port=7472',

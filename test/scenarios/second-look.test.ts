@@ -31,7 +31,7 @@ class Looking {
   readonly reports: LookReport[] = []
   /** Machines besides the speakers: for which addresses each answers, by its MAC address. */
   readonly machines = new Map<string, (ip: string) => boolean>()
-  /** How long the reply of the machine STRANGER takes. */
+  /** How long the other host takes to reply. */
   machineDelayMs = 0
   /** For which addresses the speakers and their nodes are not heard. */
   isDropped: (ip: string) => boolean = () => false

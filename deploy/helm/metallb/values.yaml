@@ -225,8 +225,9 @@ speaker:
     mlSecretKeyPath: /etc/ml_secret_key
   # Speakers exchange heartbeats, and take over from a node when four are missing (docs/guides/layer2.md).
   failureDetector:
-    # From 10ms to 10s; 0 leaves the detection to the memberlist. Use 1s on VPN or Wi-Fi links with delay spikes.
-    # Without it: 100ms, or 1s with `wanConfig: true` or a CPU limit below 100m.
+    # A duration with its unit, from 10ms to 10s; 0 leaves the detection to the memberlist.
+    # Use 1s on VPN or Wi-Fi links with delay spikes.
+    # Without it: 100ms, or 1s with `speaker.wanConfig: true` or a CPU limit below 100m.
     interval: ""
     # UDP port on each node. Without it: 7947, or 7949 if the memberlist has 7947.
     port: null
@@ -262,7 +263,8 @@ speaker:
     failback: immediate
     # No node gets more than 1.25 times the average number of addresses.
     evenSpread: false
-    # Send ARP and NDP requests to check who answers for the addresses of pools (docs/packets.md). Each speaker decides alone.
+    # Send ARP and NDP requests to check who answers for the addresses of pools (docs/packets.md).
+    # Unlike the two values above, this one takes effect on each speaker as soon as that speaker has it.
     probes: true
   # `reject`: nodes reject packets for ports that no Service has. `find`: they also keep TCP connections open when an
   # address moves (docs/guides/connections.md). Both add a container with NET_ADMIN.

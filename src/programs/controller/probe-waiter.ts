@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Tracks the new pools whose first free addresses a speaker is about to probe, so that a pool which is applied together
- * with its Services does not give out the addresses of live hosts. A pool is awaited only if a live speaker has said that
+ * with its Services does not give out the addresses of live hosts. A pool is awaited only if a live speaker has reported that
  * it probes the pool's network.
  */
 import type { Clock, Timer } from '../../lib/clock.ts'

@@ -135,7 +135,7 @@ export const SPEAKER_FLAGS = {
     initial: false,
   }),
   'l2-probes': toggle({
-    help: 'send ARP and NDP requests to check who answers for the addresses of pools',
+    help: 'send ARP and NDP requests to check who answers for the addresses of pools; false: send none',
     initial: true,
   }),
   connections: choice({
@@ -170,13 +170,13 @@ export const SPEAKER_FLAGS = {
   }),
   'ml-wan-config': toggle({ help: 'slower timers of the member list, for wide networks', initial: false }),
   'l2-watch-interval': optionalDuration({
-    help: 'how often speakers show each other that they live, beside the member list; 0 turns it off; default: 100ms, or 1s with --ml-wan-config or a CPU limit below 100m',
+    help: 'interval of the heartbeats between speakers; the failure detector marks a node dead after four missing ones; 0 turns it off; default: 100ms, or 1s with --ml-wan-config or a CPU limit below 100m',
     example: '100ms',
     least: '10ms',
     most: '10s',
   }),
   'l2-watch-port': optionalListeningPort({
-    help: 'UDP port on which they do; default: 7947, or 7949 if that is --ml-bindport',
+    help: 'UDP port of the failure detector; default: 7947, or 7949 if that is --ml-bindport',
   }),
   'gratuitous-arp-interval': integer({
     help: 'announce every address again once in so many seconds; 0 turns it off',

@@ -73,7 +73,7 @@ function leftOf(name: string, { letter, isSwitch }: Flag<unknown>): string {
 }
 
 function describe({ help, initial, env, idle, shown }: Flag<unknown>): string {
-  const isShown = (typeof initial === 'string' && initial !== '') || typeof initial === 'number'
+  const isShown = (typeof initial === 'string' && initial !== '') || typeof initial === 'number' || initial === true
   const notes = [
     ...(idle === undefined ? [] : ['no effect here']),
     ...(isShown ? [`default ${shown ?? initial}`] : []),

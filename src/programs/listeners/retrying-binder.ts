@@ -23,7 +23,7 @@ export type Bind = (server: Server, request: PortRequest) => Promise<Listener>
 const PURPOSES = {
   'health-probe-port': {
     name: 'health probes',
-    effect: 'a kubelet will restart this speaker',
+    effect: 'the kubelet probes that program instead, and may restart this speaker',
     chartValue: 'speaker.livenessProbe.port',
   },
   port: { name: 'metrics', effect: 'metrics are not served there', chartValue: 'prometheus.metricsPort' },

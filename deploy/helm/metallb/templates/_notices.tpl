@@ -26,8 +26,10 @@ What the chart says about values that it accepts but does not use, or that have 
 {{- $millicores := hasSuffix "m" $limit | ternary (trimSuffix "m" $limit | float64) (mulf (float64 $limit) 1000) }}
 {{- if and $.Values.speaker.enabled (gt $millicores 0.0) (lt $millicores 100.0) }}
 {{- $interval := toString $.Values.speaker.failureDetector.interval | default (include "metallb.speakerFlag" (list $ "l2-watch-interval")) }}
-speaker.resources.limits.cpu is {{ $limit }}, below the 100m with which the failover is tested. {{ if $interval -}}
-A speaker that is throttled for four times speaker.failureDetector.interval loses its addresses
+speaker.resources.limits.cpu is {{ $limit }}, below the 100m with which the failover is tested. {{ if has $interval (list "0" "0s") -}}
+A throttled speaker starts and reacts slowly
+{{- else if $interval -}}
+A speaker that is throttled for four intervals of {{ $interval }} loses its addresses
 {{- else -}}
 A failed node is detected after 4 s instead of 0.4 s, so that throttling does not move addresses
 {{- end }}. Raise or remove the limit (docs/guides/layer2.md).

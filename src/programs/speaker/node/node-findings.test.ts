@@ -150,7 +150,10 @@ const CASES: readonly Case[] = [
       ],
     },
     [LAN, l2('lan', { interfaces: ['eth0'] })],
-    { interfaceMissing: /^this node cannot answer ARP for L2Advertisement lan: eth0 is a port of br0; name br0$/ },
+    {
+      interfaceMissing:
+        /^this node cannot answer ARP for L2Advertisement lan: eth0 is a port of br0; name br0 in spec\.interfaces instead$/,
+    },
   ],
   ['one of several interfaces', {}, [LAN, l2('lan', { interfaces: ['eth9', 'eth0'] })], {}],
   [
