@@ -112,7 +112,7 @@ test('strangers that go on to claim an address, each in its way and with a new M
     [...conflicts.active()].map(({ ip, mac, interface: link }) => `${ip} ${mac} ${link}`),
     [`${VIP} 02:00:00:00:03:f3 near`, `${VIP6} 02:00:00:00:03:f5 near`],
   )
-  const said = events.map((event) => event.replace(/ near of node.* address (\S+) .*$/, ' $1'))
+  const said = events.map((event) => event.replace(/ near of node.* claims the address (\S+) .*$/, ' $1'))
   assert.deepEqual(said, [
     `addressConflict a/web: station 02:00:00:00:03:f0 on interface ${VIP}`,
     `addressConflict a/web: station 02:00:00:00:03:f4 on interface ${VIP6}`,
