@@ -50,9 +50,9 @@ const PATIENCE_MS = 30_000
 /**
  * Our limit for a name is FAILURE_MS, and applies to the DNS servers. A client also waits for its resolver, which keeps the old
  * answer for the TTL and retries the lost servers with exponential backoff. Unbound needs between 0 and 5 s for that, at random
- * (docs/dev/demo.md), so this limit only asserts that the client arrives.
+ * (docs/dev/demo.md), so the client's limit is the sum of both.
  */
-const RESOLVER_LIMIT_MS = 15_000
+const RESOLVER_LIMIT_MS = FAILURE_MS + 5000
 /** Several decisions of each fleet controller. */
 const CALM_MS = 3000
 const DEMO_APP = { path: GLOBAL_SERVICES, name: 'demo-app' }
