@@ -67,7 +67,8 @@ async function measure(scene: Scene, assignments: Assignments, router: Router): 
   return [
     { name: `${name}: writes by speakers`, value: writes.length, unit: '', bound: 3 * MANY },
     { name: `${name}: most writes in a second`, value: mostInSecond(writes), unit: '', bound: 100 },
-    { name: `${name}: time until all is written`, value: tookMs / 1000, unit: 's', bound: null },
+    // The rate limit of 80 writes a second allows 75 s. The rest is for the pauses in which announcements come first.
+    { name: `${name}: time until all is written`, value: tookMs / 1000, unit: 's', bound: 100 },
     { name: `${name}: API server, meanwhile`, value: 100 * busy, unit: '% of a core', bound: null },
   ]
 }

@@ -3,32 +3,37 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { createServer } from 'node:https'
 import { test } from 'node:test'
 import { parse } from 'yaml'
-import { listAt } from '../../src/lib/unchecked.ts'
+import { makeCertificate } from '../../src/lib/certificate.ts'
+import { fieldAt, listAt } from '../../src/lib/unchecked.ts'
 import { render } from '../../tools/chart.ts'
 
-/** Runs the Pod's program against a port on which nothing listens, with a clock that `speed` accelerates. */
-function runWithoutController(speed: number) {
+/** Runs the Pod's program against a port of the loopback address, with a clock that `speed` accelerates. */
+function runTestPod(speed: number, port = '1') {
   const [container] = listAt(parse(render('', '--show-only', 'templates/test.yaml')), 'spec', 'containers')
   const program = `performance.now = () => process.uptime() * ${1000 * speed};\n${String(listAt(container, 'command').at(-1))}`
-  const env = { METALLB_WEBHOOK_SERVICE_SERVICE_HOST: '127.0.0.1', METALLB_WEBHOOK_SERVICE_SERVICE_PORT: '1' }
+  const env = { METALLB_WEBHOOK_SERVICE_SERVICE_HOST: '127.0.0.1', METALLB_WEBHOOK_SERVICE_SERVICE_PORT: port }
   return spawn(process.execPath, ['--eval', program], { env, stdio: ['ignore', 'pipe', 'pipe'] })
 }
 
-test('the test Pod tries again while no controller listens', async (context) => {
-  const child = runWithoutController(1)
+test('the test Pod tries again until a controller answers, and then succeeds', async (context) => {
+  const names = { commonName: 'controller', dnsNames: ['controller'] }
+  const identity = await makeCertificate(names, { notBeforeMs: 0, notAfterMs: 1000 })
+  const controller = createServer(identity, (_, response) => response.end())
+  controller.once('connection', (socket) => socket.destroy())
+  await once(controller.listen(0, '127.0.0.1'), 'listening')
+  context.after(() => controller.close())
+  const child = runTestPod(1, String(fieldAt(controller.address(), 'port')))
   context.after(() => child.kill())
-  let output = ''
-  for await (const chunk of child.stdout) {
-    output += chunk
-    if (output.split('waiting for a controller').length > 2) return
-  }
-  assert.fail(`the program ended without a second attempt: ${output}`)
+  const [output, [status]] = await Promise.all([child.stdout.toArray(), once(child, 'exit')])
+  assert.match(output.join(''), /^waiting for a controller/)
+  assert.equal(status, 0)
 })
 
 test('the test Pod fails with the reason when its time is over', async () => {
-  const child = runWithoutController(1_000_000)
+  const child = runTestPod(1_000_000)
   const [errors, [status]] = await Promise.all([child.stderr.toArray(), once(child, 'exit')])
   assert.equal(status, 1)
   assert.match(errors.join(''), /no controller answered at 127\.0\.0\.1:1 .*ECONNREFUSED/)

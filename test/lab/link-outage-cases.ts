@@ -31,7 +31,14 @@ const TICK_MS = 100
 /** Covers the time in which a node that has returned used to reset connections. */
 const AFTER_RETURN_MS = 2500
 
-type Connection = { address: string; port: number; socket: Socket; echoedAtMs: number; error: string | null }
+type Connection = {
+  address: string
+  port: number
+  socket: Socket
+  isEstablished: boolean
+  echoedAtMs: number
+  error: string | null
+}
 
 /** Each connection has a port of its own, by which the nodes record it. */
 let nextPort = 10_000
@@ -60,7 +67,8 @@ class Client {
     for (const address of SERVICE_ADDRESSES) {
       const port = nextPort++
       const socket = connect({ host: address, port: 80, localPort: port, noDelay: true })
-      const connection: Connection = { address, port, socket, echoedAtMs: 0, error: null }
+      const connection: Connection = { address, port, socket, isEstablished: false, echoedAtMs: 0, error: null }
+      socket.on('connect', () => (connection.isEstablished = true))
       socket.on('error', ({ message }) => (connection.error = message))
       socket.on('data', () => {
         connection.echoedAtMs = performance.now()
@@ -84,7 +92,7 @@ async function runUnderTraffic(outage: (client: Client) => Promise<void>): Promi
     await sleep(AFTER_RETURN_MS)
     client.stopOpening()
     const endMs = performance.now()
-    const established = client.connections.filter(({ echoedAtMs }) => echoedAtMs > 0)
+    const established = client.connections.filter(({ isEstablished }) => isEstablished)
     const ports = await listOpenedPorts(1)
     const elsewhere = established.filter(({ port }) => !ports.has(port))
     const isDecided = ({ echoedAtMs, error }: Connection) => error !== null || echoedAtMs > endMs

@@ -39,6 +39,8 @@ export type NodeSettings = Readonly<{
   healthy?: readonly number[]
   calm?: SpeakerNodeOptions['calm']
   probes?: boolean
+  /** The interval of the failure detector's heartbeats; 100 ms by default. */
+  heartbeatIntervalMs?: number
 }>
 
 /** The name of a link, or what differs from a working one that has the node's address. */
@@ -99,10 +101,18 @@ export class SpeakerCluster {
   /** A speaker on a node, not begun yet. After `crash` and `terminate` the next one. */
   async add(
     number: number,
-    { key = null, links = ['eth0'], name = nameOf(number), healthy = [], calm, probes }: NodeSettings = {},
+    {
+      key = null,
+      links = ['eth0'],
+      name = nameOf(number),
+      healthy = [],
+      calm,
+      probes,
+      heartbeatIntervalMs = WATCH.intervalMs,
+    }: NodeSettings = {},
   ): Promise<SpeakerNode> {
     const bind = { address: addressOf(number), port: RING_PORT }
-    const config: RingConfig = { gossip: LAN, bind, key, watch: WATCH }
+    const config: RingConfig = { gossip: LAN, bind, key, watch: { ...WATCH, intervalMs: heartbeatIntervalMs } }
     const node: SpeakerNode = await SpeakerNode.open({
       name,
       config,

@@ -48,6 +48,7 @@ for (const { name, speakers = [SPEAKER], initial = [], now, waits } of CASES) {
 
 test('ProbeWaiter stops waiting after less than a second, however often the pool changes meanwhile', async () => {
   const { clock, timeouts, update } = createWaiter([SPEAKER], [])
+  assert.ok(MAX_PROBE_WAIT_MS < 1000)
   update([LAN])
   await clock.advance(MAX_PROBE_WAIT_MS - 1)
   assert.deepEqual(update([LARGER, l2('all')]), ['lan'])
