@@ -69,6 +69,20 @@ async function pluginSays(pattern: RegExp, ...args: readonly string[]): Promise<
 
 const OURS = /metallb/
 
+// This test comes before the random events, in which a dead node misses the end of connections and keeps their conntrack entries.
+test('drain reports the connections that still pass through the node, and waits for them', async (t) => {
+  t.after(() => pluginSays(/announces again/, 'undrain', 'node-1'))
+  await scene.order({ type: 'hold', ips: scene.ips.routed, each: 50 })
+  await pluginSays(/still pass through node-1, .*: [1-9]\d*$/m, 'drain', 'node-1')
+  await scene.order({ type: 'hold', ips: [], each: 0 })
+  await pluginSays(/^no open connection passes through node-1$/m, 'drain', 'node-1', '--wait-for-connections', '20')
+})
+
+// kube-proxy is in nftables mode here. In iptables mode, single connections can fail (docs/guides/rolling-updates.md).
+test('with connection forwarding, rolling updates refuse and break no connection', async (t) => {
+  await assertRollingUpdates(t, scene, { updates: 2, keepsConnections: true })
+})
+
 for (const [index, mode] of (['nftables', 'iptables'] as const).entries()) {
   for (let seed = index * SEEDS + 1; seed <= (index + 1) * SEEDS; seed++) {
     test(`30 events, kube-proxy with ${mode}, seed ${seed}`, async (t) => {
@@ -83,18 +97,6 @@ for (const [index, mode] of (['nftables', 'iptables'] as const).entries()) {
 test('status counts the connections that were found, and explain says how', async () => {
   await pluginSays(/^CONNECTIONS +kept on 3 of 3 nodes, [1-9]\d* found on another node$/m, 'status')
   await pluginSays(/kept for TCP: a node asks the former owners/, 'explain', 'service', 'default/lan-local')
-})
-
-test('with connection forwarding, rolling updates refuse and break no connection', async (t) => {
-  await assertRollingUpdates(t, scene, { updates: 2, keepsConnections: true })
-})
-
-test('drain reports the connections that still pass through the node, and waits for them', async () => {
-  await scene.order({ type: 'hold', ips: scene.ips.routed, each: 50 })
-  await pluginSays(/still pass through node-1, .*: [1-9]\d*$/m, 'drain', 'node-1')
-  await scene.order({ type: 'hold', ips: [], each: 0 })
-  await pluginSays(/^no open connection passes through node-1$/m, 'drain', 'node-1', '--wait-for-connections', '20')
-  await pluginSays(/announces again/, 'undrain', 'node-1')
 })
 
 test('an upgrade replaces all speakers', async (t) => {
