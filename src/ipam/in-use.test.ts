@@ -146,3 +146,15 @@ test('Allocator.awaitProbes: a reservation and its Service get their address aft
   allocator.awaitProbes(new Set())
   assert.deepEqual(new Set(reconcile()), new Set(['web=192.0.2.2']))
 })
+
+test('Allocator.awaitProbes: Services get their last addresses back from a renamed pool', () => {
+  const { allocator, reconcile, apply } = createAllocator([pool('old', '192.0.2.5-192.0.2.9')])
+  apply(service('a'), service('b'))
+  allocator.configure({ pools: [], heldPools: [] }, '')
+  assert.deepEqual(reconcile(), ['a=', 'b='])
+  allocator.awaitProbes(new Set(['new']))
+  allocator.configure({ pools: [pool('new', '192.0.2.1-192.0.2.9')], heldPools: [] }, '')
+  assert.deepEqual(reconcile(), [])
+  allocator.awaitProbes(new Set())
+  assert.deepEqual(reconcile(), ['a=192.0.2.5', 'b=192.0.2.6'])
+})

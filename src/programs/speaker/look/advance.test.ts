@@ -120,6 +120,32 @@ test("Advance does not report a node's last answer for the address of a deleted 
   assert.deepEqual(seen.strangers, [])
 })
 
+const ALLOCATION_RACES = [
+  { name: 'during its probe', allocatedAtMs: 500 },
+  { name: 'just after its probe', allocatedAtMs: 1300 },
+]
+for (const { name, allocatedAtMs } of ALLOCATION_RACES) {
+  test(`Advance does not report an address that was allocated ${name} and then released`, async () => {
+    // The answers of a node for .3 are confirmed twice, which keeps the round of probes going for 3 s.
+    const answers: Record<string, readonly string[]> = {}
+    const { give, configure, askedWithin, seen } = rig({ probeMs: 1000, answer: (ip) => answers[ip] ?? [] })
+    await askedWithin(400)
+    answers['192.0.2.2'] = [MAC]
+    answers['192.0.2.3'] = [NODE_MAC]
+    await askedWithin(allocatedAtMs - 400)
+    give('192.0.2.2')
+    await askedWithin(2400 - allocatedAtMs)
+    answers['192.0.2.2'] = []
+    give('192.0.2.2', [])
+    configure(pool('renamed', ['192.0.2.0/24']), l2('all'))
+    await askedWithin(400)
+    assert.deepEqual(
+      seen.strangers.filter(({ address }) => address === '192.0.2.2'),
+      [],
+    )
+  })
+}
+
 test('Advance bounds the answers of a proxy, and still reports a host behind them', async () => {
   const printer = `192.0.2.${MAX_ANSWERS_PER_MAC + 4}`
   const { askedWithin, seen } = rig({ answer: (ip) => (ip === printer ? [MAC, PROXY_MAC] : [PROXY_MAC]) })
