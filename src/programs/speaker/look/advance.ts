@@ -222,7 +222,9 @@ export class Advance {
     for (const key of this.#dirty) {
       this.#dirty.delete(key)
       const known = this.#options.services.get(key)
-      this.#ledger?.reserve(key, known ? addressesOf(known.service) : [])
+      const addresses = known ? addressesOf(known.service) : []
+      this.#ledger?.reserve(key, addresses)
+      for (const address of addresses) this.#heard.delete(address)
       if (this.#slices.isOver) await this.#slices.nextTurn()
     }
   }
@@ -273,8 +275,12 @@ export class Advance {
     return (this.#heard.get(address)?.macs.length ?? 0) > 0
   }
 
-  /** An answer that does not fit into the report counts as none, which ends the scan of the pool. */
+  /**
+   * An answer that does not fit into the report counts as none, which ends the scan of the pool. Nothing is kept about the
+   * address of a Service: our own speakers answer for it, and the Service would not get it back after a change of its pool.
+   */
   #record(address: string, { macs, atMs }: Heard): void {
+    if (this.#ledger?.reserverOf(address, '')) return
     const fits = () => {
       const counts = this.#countAnswersByMac()
       const answered = [...this.#heard.values()].filter((one) => one.macs.length > 0).length
