@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * `node rolling-update-client.ts FIRST_PORT IP...` opens 50 connections a second to lab/whole-cluster/echo.c at each address.
+ * `node rolling-update-client.ts PORT_OFFSET IP...` opens 50 connections a second to lab/whole-cluster/echo.c at each address.
  * Most of them send one request. Every tenth stays open for 10 s, or until its Pod says goodbye, and sends five requests a
  * second. When stdin ends, the client waits for the open connections, and prints a ConnectionCounts for each address as JSON.
  *
- * Each source port is used once, because a reused port can match an old conntrack entry (docs/guides/connections.md).
+ * A source port is reused only after ten minutes, because it could match an old conntrack entry (docs/guides/connections.md).
+ * PORT_OFFSET is the number of ports that earlier runs have used.
  */
 import { connect } from 'node:net'
 
@@ -32,14 +33,18 @@ const LONG_LIVED_MS = 10_000
 const LONG_LIVED_EVERY = 10
 const SYN_RETRANSMIT_MS = 1000
 const TIMEOUT_MS = 5000
+/** These source ports lie below the ephemeral range, where the host's other sockets would cause EADDRINUSE. */
+const FIRST_PORT = 2000
+const PORT_COUNT = 30_000
 
-const [firstPort = '', ...ips] = process.argv.slice(2)
+const [portOffset = '', ...ips] = process.argv.slice(2)
 
 function openConnection(ip: string, counts: ConnectionCounts): void {
   const index = counts.opened++
   const openedMs = performance.now()
   const untilMs = index % LONG_LIVED_EVERY === 0 ? openedMs + LONG_LIVED_MS : 0
-  const socket = connect({ host: ip, port: 80, localPort: Number(firstPort) + index, noDelay: true })
+  const localPort = FIRST_PORT + ((Number(portOffset) + index) % PORT_COUNT)
+  const socket = connect({ host: ip, port: 80, localPort, noDelay: true })
   let isEstablished = false
   let timer: NodeJS.Timeout | undefined
   const close = (outcome?: keyof ConnectionCounts) => {

@@ -60,7 +60,7 @@ spec: { type: LoadBalancer, externalTrafficPolicy: Local, selector: { app: rolli
 }
 
 /** Each run takes other source ports than the last, whose conntrack entries may still exist. */
-let runs = 0
+let usedPorts = 0
 
 /** `keepsConnections`: connection forwarding is on, so no established connection may break. */
 type Expectation = Readonly<{ updates: number; keepsConnections: boolean }>
@@ -89,8 +89,7 @@ export async function measureRollingUpdates(t: TestContext, scene: ConnectionSce
   await waitForRollout(scene)
   const ips = await Promise.all(PROTOCOLS.map(({ pool }) => addressOf(scene, `rolling-${pool}`)))
   await waitUntilServed(scene, ips)
-  const firstPort = 2000 + (runs++ % 2) * 31_000
-  const command = ['netns', 'exec', scene.client.name, process.execPath, CLIENT_SCRIPT, String(firstPort), ...ips]
+  const command = ['netns', 'exec', scene.client.name, process.execPath, CLIENT_SCRIPT, String(usedPorts), ...ips]
   const client = spawn('ip', command, { stdio: ['pipe', 'pipe', 'inherit'] })
   const output = json(client.stdout)
   try {
@@ -102,6 +101,7 @@ export async function measureRollingUpdates(t: TestContext, scene: ConnectionSce
     client.stdin.end()
   }
   const counts: readonly ConnectionCounts[] = Object(await output)
+  usedPorts += Math.max(...counts.map(({ opened }) => opened))
   await kubectl(scene, 'delete', 'deployment,service', '--selector=app=rolling')
   return PROTOCOLS.map(({ protocol }, index) => {
     const own = counts[index] ?? assert.fail('the client printed too few results')
