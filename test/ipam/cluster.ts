@@ -5,6 +5,7 @@ import { ALLOCATED_FROM_POOL, type Verdict, withHolding } from '../../src/ipam/c
 import type { Ledger } from '../../src/ipam/ledger.ts'
 import type { ReservationState } from '../../src/ipam/reservations.ts'
 import type { ServiceEvent } from '../../src/ipam/review.ts'
+import type { TakenAddresses } from '../../src/ipam/taken.ts'
 import type { Pool } from '../../src/model/pool.ts'
 import type { Reservation } from '../../src/model/reservation.ts'
 import type { Service } from '../../src/model/service.ts'
@@ -66,6 +67,12 @@ export class Cluster {
 
   stateOf(name: string): ReservationState | null {
     return this.#allocator.reservations.stateOf(name)
+  }
+
+  /** Sets the addresses that something else than a Service has. */
+  avoid(taken: TakenAddresses): void {
+    this.#allocator.avoid(taken)
+    this.#settle()
   }
 
   /** Sets the time. */

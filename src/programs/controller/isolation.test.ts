@@ -1,0 +1,180 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Namespace isolation as a property. Every string that belongs to another namespace contains MARK. After a random history,
+ * nothing that the controller has written into the tenant's namespace may contain it.
+ */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import fc from 'fast-check'
+import { MemoryObjects } from '../../../test/sim/memory-objects.ts'
+import { systemClock } from '../../lib/clock.ts'
+import { createLog } from '../../lib/log.ts'
+import type { KubeObject } from '../../lib/object.ts'
+import { BINDS } from '../../model/reservation.ts'
+import { Controller } from './controller.ts'
+import { holdingOf } from './holding.ts'
+
+const MARK = 'secret'
+const TENANT = 'tenant'
+const FOREIGN = `${MARK}-namespace`
+const OURS = 'metallb-system'
+const [FIRST, SECOND, PRIVATE, LABELED] = ['192.0.2.1', '192.0.2.2', '192.0.2.8', '192.0.2.9']
+const RESERVATIONS = ['door', `${MARK}-door`]
+
+type Step = (api: MemoryObjects) => void
+
+function createObject(apiVersion: string, kind: string, name: string, spec: object): KubeObject {
+  return { apiVersion, kind, metadata: { name, namespace: OURS, labels: {}, annotations: {} }, spec }
+}
+
+const createPool = (name: string, range: string, spec: object) =>
+  createObject('metallb.io/v1beta1', 'IPAddressPool', name, { addresses: [range], ...spec })
+
+const OPEN_POOL = createPool('open', `${FIRST}-${SECOND}`, { keepFor: '1h', allowExternalIPs: true })
+const CLOSED_POOLS = [
+  createPool('private', `${PRIVATE}/32`, { serviceAllocation: { namespaces: [FOREIGN] } }),
+  createPool('labeled', `${LABELED}/32`, {
+    serviceAllocation: { serviceSelectors: [{ matchLabels: { [`${MARK}-label`]: `${MARK}-value` } }] },
+  }),
+]
+
+const rarely = <T>(...values: T[]) =>
+  fc.oneof({ arbitrary: fc.constant(undefined), weight: 4 }, fc.constantFrom(...values))
+const dropUndefined = <T>(fields: Record<string, T | undefined>) =>
+  Object.fromEntries(Object.entries(fields).filter((entry): entry is [string, T] => entry[1] !== undefined))
+
+/** `prefix` is a part of each string of the Service, except for the sharing key `agreed`, which both namespaces know. */
+function generateServiceSteps(namespace: string, prefix: string): fc.Arbitrary<Step> {
+  const choices = fc.record({
+    name: fc.constantFrom(`${prefix}-a`, `${prefix}-b`),
+    action: fc.constantFrom('apply', 'apply', 'apply', 'apply', 'delete', 'otherClass'),
+    address: fc.constantFrom(undefined, FIRST, FIRST, FIRST, SECOND, PRIVATE, LABELED),
+    key: fc.constantFrom(undefined, `${prefix}-key`, 'agreed', 'agreed'),
+    port: fc.constantFrom(80, 443),
+    pool: rarely('open', 'private', 'labeled'),
+    reservation: rarely(...(namespace === TENANT ? ['door'] : RESERVATIONS)),
+    externalIp: rarely(FIRST, SECOND),
+    policy: rarely('Local'),
+  })
+  return choices.map((one) => (api) => {
+    const { name, action } = one
+    if (action === 'delete') return api.delete('Service', namespace, name)
+    const annotations = dropUndefined({
+      'metallb.io/loadBalancerIPs': one.address,
+      'metallb.io/allow-shared-ip': one.key,
+      'metallb.io/address-pool': one.pool,
+      [`metallb.io/${prefix}-unknown`]: prefix,
+      [BINDS]: one.reservation,
+    })
+    const spec = dropUndefined<unknown>({
+      type: 'LoadBalancer',
+      ports: [{ name: prefix, port: one.port }],
+      selector: { [prefix]: prefix },
+      externalIPs: one.externalIp && [one.externalIp],
+      externalTrafficPolicy: one.policy,
+    })
+    const metadata = { name, namespace, labels: { [`${prefix}-label`]: `${prefix}-value` }, annotations }
+    const service = { apiVersion: 'v1', kind: 'Service', metadata, spec }
+    if (action === 'apply') return api.apply(service)
+    api.put({
+      ...service,
+      spec: { ...spec, loadBalancerClass: `${prefix}.example/gateway` },
+      status: { loadBalancer: { ingress: [{ ip: one.address ?? FIRST }] } },
+    })
+  })
+}
+
+/** A reservation with a marked name is never for the tenant. The other one may be for both namespaces. */
+const reservationSteps: fc.Arbitrary<Step> = fc
+  .record({
+    name: fc.constantFrom(...RESERVATIONS),
+    address: fc.constantFrom(FIRST, FIRST, SECOND),
+    isShared: fc.boolean(),
+    service: fc.constantFrom(undefined, `${FOREIGN}/${MARK}-a`, `${TENANT}/own-a`),
+    takeFrom: rarely(`${FOREIGN}/${MARK}-b`, `${MARK} is malformed`),
+  })
+  .map(({ name, address, isShared, service, takeFrom }) => (api) => {
+    const isMarked = name.includes(MARK)
+    const spec = dropUndefined<unknown>({
+      addresses: [address],
+      namespaces: isShared && !isMarked ? [FOREIGN, TENANT] : [FOREIGN],
+      service: isMarked && service?.startsWith(TENANT) ? undefined : service,
+      takeFrom,
+    })
+    api.put(createObject('ipam.metallb.io/v1alpha1', 'AddressReservation', name, spec))
+  })
+
+const steps = fc.oneof(
+  { arbitrary: generateServiceSteps(TENANT, 'own'), weight: 6 },
+  { arbitrary: generateServiceSteps(FOREIGN, MARK), weight: 5 },
+  { arbitrary: reservationSteps, weight: 1 },
+)
+
+/** Returns the API server after the history. */
+async function playHistory(pools: readonly KubeObject[], history: readonly Step[]): Promise<MemoryObjects> {
+  const api = new MemoryObjects()
+  api.apply(...pools)
+  const client = api.open()
+  const common = { log: createLog('none'), clock: systemClock, namespace: OURS, classes: [], fillDefaults: true }
+  const controller = new Controller({ source: client, sink: client, ...common })
+  await controller.start()
+  try {
+    for (const step of history) {
+      step(api)
+      await controller.settled()
+    }
+  } finally {
+    await controller.stop()
+  }
+  return api
+}
+
+/** The events and refusals that involve a second Service, a reservation or a closed pool. The histories must reach each. */
+const EXPECTED_REASONS = [
+  'addressInUse',
+  'sharingKeyMismatch',
+  'trafficPolicyMismatch',
+  'portInUse',
+  'addressKept',
+  'addressReserved',
+  'invalidReservation',
+  'poolExhausted',
+  'poolNotForService',
+  'noAvailablePool',
+  'addressUsedTwice',
+  'keptAddressGivenUp',
+  'keptAddressLost',
+  'ClearAssignment',
+]
+
+test("Controller: no event, condition or annotation in a tenant's namespace contains a string of another namespace", async () => {
+  const seen = new Set<string>()
+  const poolSets = fc.oneof(
+    { arbitrary: fc.constant([OPEN_POOL, ...CLOSED_POOLS]), weight: 20 },
+    fc.constant(CLOSED_POOLS),
+  )
+  const property = fc.asyncProperty(
+    poolSets,
+    fc.array(steps, { minLength: 20, maxLength: 30 }),
+    async (pools, history) => {
+      const api = await playHistory(pools, history)
+      for (const write of [...api.eventWrites, ...api.statusWrites]) {
+        if (write.object.namespace !== TENANT) continue
+        assert.ok(!JSON.stringify(write).includes(MARK), JSON.stringify(write))
+        const service = {
+          apiVersion: 'v1',
+          kind: 'Service',
+          metadata: { name: '', namespace: '', labels: {}, annotations: {} },
+        }
+        seen.add(
+          'reason' in write ? write.reason : (holdingOf({ ...service, status: write.status }).condition?.reason ?? ''),
+        )
+      }
+    },
+  )
+  await fc.assert(property, { numRuns: 150, seed: 1, endOnFailure: true })
+  assert.deepEqual(
+    EXPECTED_REASONS.filter((reason) => !seen.has(reason)),
+    [],
+  )
+})
