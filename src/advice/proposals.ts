@@ -23,6 +23,7 @@ import type { Model } from '../model/model.ts'
 import { EXCLUDE_LABEL } from '../model/node.ts'
 import type { Pool } from '../model/pool.ts'
 import type { Service } from '../model/service.ts'
+import { isVisibleTo } from '../model/tenancy.ts'
 import { namesOf } from '../model/wording.ts'
 import type { Edit } from './edit.ts'
 
@@ -100,13 +101,17 @@ function removalOf({ annotations }: Service, name: AnnotationName): Annotations 
   return Object.fromEntries(keys.map((key) => [key, null]))
 }
 
-/** The sharing key of the Services that have a requested address; '' if they do not share it. */
+/**
+ * The sharing key of the Services that have a requested address; '' if they do not share it. The key of another namespace is
+ * never proposed: the tenant would read it in the annotation, and only its owners can agree to share.
+ */
 function sharingKeyThere(service: Service, ledger: Ledger): string {
   const { wanted, terms } = requestOf(service, ledger)
   const [ip] = wanted.ok ? wanted.ips : []
   const pool = ip && ledger.poolAt(ip)
   const conflict = pool ? ledger.conflict(service.key, { pool: pool.name, ips: [ip], terms }) : null
-  return conflict && conflict.type !== 'port' ? conflict.theirs.sharingKey : ''
+  const isKnown = conflict?.type === 'key' && conflict.users.some((user) => isVisibleTo(service.key, user))
+  return isKnown ? conflict.theirs.sharingKey : ''
 }
 
 function* ofNodes({ objects, model }: ServiceSituation): Generator<Proposal> {

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finds what else makes ExternalDNS write the names of a GlobalService, and names that it does not write. */
+
 import type { KubeObject } from '../lib/object.ts'
 import { fieldAt, listAt, textAt } from '../lib/unchecked.ts'
+import { describeObject } from '../model/tenancy.ts'
 import type { GlobalService } from './global-service.ts'
 import type { ServiceProblem } from './service-problems.ts'
 
@@ -56,13 +58,14 @@ export function rivalsIn(found: readonly FoundEndpoint[]): ReadonlyMap<string, F
 
 /** Whether a DNSEndpoint of somebody else has one of the names. */
 export function endpointProblem(
-  { hostnames }: Pick<GlobalService, 'hostnames'>,
+  { namespace, name, hostnames }: Pick<GlobalService, 'namespace' | 'name' | 'hostnames'>,
   rivals: ReadonlyMap<string, FoundEndpoint>,
 ): ServiceProblem | null {
   const twice = hostnames.find((hostname) => rivals.has(hostname))
   const rival = twice === undefined ? undefined : rivals.get(twice)
   if (!rival) return null
-  const message = `DNSEndpoint ${rival.namespace}/${rival.name} has the name ${twice}, too, so that it may get the addresses of both; remove the name from one of them`
+  const other = describeObject(`${namespace}/${name}`, 'DNSEndpoint', `${rival.namespace}/${rival.name}`)
+  const message = `${other} has the name ${twice}, too, so that it may get the addresses of both; remove the name from one of them`
   return { code: 'hostnameWrittenTwice', message }
 }
 

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Which GlobalService has which name, and in which zone the name is. */
+import { describeObject } from '../model/tenancy.ts'
 import { type DnsSetup, hostOf } from './name-servers.ts'
 import type { ServiceProblem } from './service-problems.ts'
 
@@ -19,7 +20,9 @@ export function shareHostnames(claims: ReadonlyMap<string, HostnameClaim>, setup
   for (const [key, { hostnames }] of [...claims].toSorted(byAge)) {
     for (const hostname of hostnames) {
       const names = owners.get(zoneOf(hostname, setup.zones) ?? '')
-      const problem = names ? takenProblem(hostname, names.get(hostname), servers) : zoneProblem(hostname, setup.zones)
+      const problem = names
+        ? takenProblem(hostname, { key, owner: names.get(hostname) }, servers)
+        : zoneProblem(hostname, setup.zones)
       if (problem && !problems.has(key)) problems.set(key, problem)
       if (!problem) names?.set(hostname, key)
     }
@@ -46,10 +49,10 @@ function zoneOf(hostname: string, zones: readonly string[]): string | undefined 
   return around.toSorted((a, b) => b.length - a.length)[0]
 }
 
-/** Null: the name is free. `servers` are the names of DNS servers. */
+/** The problem of the GlobalService `key` with a name that `owner` has; null: the name is free. `servers` are the names of DNS servers. */
 export function takenProblem(
   hostname: string,
-  owner: string | undefined,
+  { key, owner }: Readonly<{ key: string; owner: string | undefined }>,
   servers: ReadonlySet<string>,
 ): ServiceProblem | null {
   const code = 'hostnameTaken'
@@ -57,7 +60,7 @@ export function takenProblem(
     return { code, message: `${hostname} is the name of a DNS server; choose another one in spec.hostnames` }
   }
   if (owner === undefined) return null
-  const message = `GlobalService ${owner} is older and has ${hostname}; remove the name from one of the two`
+  const message = `${describeObject(key, 'GlobalService', owner)} is older and has ${hostname}; remove the name from one of the two`
   return { code, message }
 }
 

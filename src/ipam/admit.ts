@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import { formatIp, type Ip } from '../lib/ip.ts'
+import { describeService } from '../model/tenancy.ts'
 import { addressesOf } from './address-lists.ts'
 import { stackOf } from './family.ts'
 import type { Bid, Ledger } from './ledger.ts'
@@ -59,7 +61,7 @@ export function admit(ledger: Ledger, request: Request, bid: Bid): Found {
   for (const address of bid.ips.map(formatIp)) {
     const user = ledger.reserverOf(address, service.key)
     if (user !== undefined && !addressesOf(service).includes(address))
-      return no(addressOfOtherProgram(address, user), [bid.pool])
+      return no(addressOfOtherProgram(service.key, address, user), [bid.pool])
     const promised = whyPromised(ledger, request, address)
     if (promised) return no(promised, [bid.pool])
   }
@@ -68,7 +70,7 @@ export function admit(ledger: Ledger, request: Request, bid: Bid): Found {
   if (reservation?.service !== '' || bid.terms.key !== '' || conflict.type === 'port')
     return no(addressTaken(service.key, bid.terms, conflict), [bid.pool])
   const [user = ''] = conflict.users
-  const message = `${user} has ${formatIp(conflict.ip)} of AddressReservation ${reservation.name}; ${moveFrom(user, service)}`
+  const message = `${describeService(service.key, user)} has ${formatIp(conflict.ip)} of AddressReservation ${reservation.name}; ${moveFrom(user, service)}`
   return no({ code: 'addressInUse', message }, [bid.pool])
 }
 

@@ -8,9 +8,11 @@
  *  in its status                                     another one has it in spec.externalIPs    addressUsedTwice
  *  in its status                                     so has another one, and only one from us  addressUsedTwice
  */
+
 import { parseIp } from '../lib/ip.ts'
 import type { Pool } from '../model/pool.ts'
 import { classOf, type Service } from '../model/service.ts'
+import { describeService } from '../model/tenancy.ts'
 import { AddressLists, addressesIn, addressesOf } from './address-lists.ts'
 import type { Ledger } from './ledger.ts'
 import { isOpen, requestOf } from './request.ts'
@@ -24,11 +26,14 @@ export type Party = Readonly<{ service: Service; isForeign: boolean }>
 
 export class Clashes {
   readonly #ledger: Ledger
+  readonly #describe: typeof describeService
   /** The addresses in spec.externalIPs that are not in the status of the same Service. */
   readonly #external = new AddressLists()
 
-  constructor(ledger: Ledger) {
+  /** `describe` words the other Service of a clash. Only output for administrators may name one of another namespace. */
+  constructor(ledger: Ledger, describe = describeService) {
     this.#ledger = ledger
+    this.#describe = describe
   }
 
   /** Takes the latest version of a Service. Returns the addresses that it is the first to have only as externalIPs. */
@@ -68,10 +73,10 @@ export class Clashes {
   #whoElse(address: string, { service: { key }, isForeign }: Party): string | null {
     const [holder] = isForeign ? this.#ledger.holdersOf(address) : [this.#ledger.reserverOf(address, key)]
     const other = holder ?? this.#external.first(address, key)
-    const pool = other === undefined ? undefined : this.#poolOf(address)
-    if (!pool) return null
+    const pool = this.#poolOf(address)
+    if (other === undefined || !pool) return null
     const [where, or] = holder === undefined ? ['spec.externalIPs', leaveIt(pool)] : ['its status', '']
-    return `${other} has ${address} in ${where}, too, and may get traffic of this Service; give one of the two another address${or}`
+    return `${this.#describe(key, other)} has ${address} in ${where}, too, and may get traffic of this Service; give one of the two another address${or}`
   }
 
   #poolOf(address: string): Pool | undefined {

@@ -10,9 +10,11 @@
  * A kept address is given up when its time is over, when another Service gets it, and when too many are kept. If
  * its Service still exists after the time or beyond the limit, the address is remembered as in any other pool.
  */
+
 import { isDeepStrictEqual } from 'node:util'
 import type { AddressNote } from '../model/reservation.ts'
 import type { Service } from '../model/service.ts'
+import { describeService } from '../model/tenancy.ts'
 import { addressesOf } from './address-lists.ts'
 import type { Lease, Ledger } from './ledger.ts'
 import { displacedBy, ipsOf, sharesWith } from './promised.ts'
@@ -22,7 +24,7 @@ import { termsOf } from './sharing.ts'
 
 /** How many deleted Services keep their addresses. A pool of IPv6 never gets full, whatever a tenant creates and deletes. */
 export const MOST_KEPT = { ofNamespace: 250, inAll: 5000 } as const
-/** Terms with more characters are not noted, and the address is then kept as one that is not shared. */
+/** Ports beyond this many characters are not noted. With a longer key, the address is kept as one that is not shared. */
 const LONGEST_TERMS = 1000
 const UNSHARED = { sharingKey: '', backendKey: '', ports: [] } as const
 
@@ -133,7 +135,8 @@ export class Notes {
         : 'no other address was free, so add addresses to the pool'
       const why = isAsked ? 'this Service asks for it' : unasked
       return ended.slice(0, 1).map((note): ServiceEvent => {
-        const event = warning('keptAddressGivenUp', `${address} is no longer kept for ${note.service}: ${why}`)
+        const owner = describeService(service.key, note.service)
+        const event = warning('keptAddressGivenUp', `${address} is no longer kept for ${owner}: ${why}`)
         return isAsked ? { ...event, type: 'Normal' } : event
       })
     })
@@ -200,5 +203,8 @@ function namespaceOf(key: string): string {
 
 function termsToNote(service: Service): Pick<AddressNote, 'sharingKey' | 'backendKey' | 'ports'> {
   const { key, sharingKey, backendKey, ports } = termsOf(service)
-  return key === '' || key.length + ports.join().length > LONGEST_TERMS ? UNSHARED : { sharingKey, backendKey, ports }
+  if (key === '' || key.length > LONGEST_TERMS) return UNSHARED
+  // The key is noted however many ports there are. Otherwise a sharer could add ports until its note ends those of others.
+  const fitting = Math.floor((LONGEST_TERMS - key.length) / 'SCTP/65535,'.length)
+  return { sharingKey, backendKey, ports: ports.slice(0, Math.max(fitting, 1)) }
 }

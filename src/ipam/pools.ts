@@ -8,16 +8,25 @@ import { join, list } from '../model/wording.ts'
 /**
  * Why serviceAllocation excludes this Service from the pool, as the end of a sentence about the pool; null: it does
  * not. Namespaces and selectors must both match. One entry of each list is enough, and an empty list restricts nothing.
+ *
+ * The tenant reads this, so it names neither the other namespaces nor the labels, which any tenant could copy.
  */
 export function mismatchOf({ allocation }: Pool, service: Service): string | null {
   if (!allocation) return null
   const { namespaces, serviceSelectors } = allocation
-  if (namespaces.size > 0 && !namespaces.has(service.namespace)) {
-    return `is pinned to ${namespaces.size === 1 ? 'namespace' : 'namespaces'} ${list([...namespaces])}`
-  }
+  if (namespaces.size > 0 && !namespaces.has(service.namespace))
+    return `is pinned to other namespaces than ${service.namespace}`
   if (serviceSelectors.length === 0) return null
   if (serviceSelectors.some((selector) => matches(selector, service.labels))) return null
-  return `is not for this Service: it wants ${join(serviceSelectors.map(describe), ' or ')}`
+  return 'is not for this Service: its serviceSelectors want other labels'
+}
+
+/** Says whom serviceAllocation admits, as in `namespace shop, with label tier=web`. This is for administrators only. */
+export function describeAllocation({ allocation }: Pool): string {
+  const namespaces = [...(allocation?.namespaces ?? [])]
+  const selectors = allocation?.serviceSelectors.map(describe) ?? []
+  const pinned = namespaces.length === 0 ? '' : `namespace${namespaces.length === 1 ? '' : 's'} ${list(namespaces)}`
+  return [pinned, join(selectors, ' or ')].filter((part) => part !== '').join(', with ')
 }
 
 function describe({ requirements }: Selector): string {

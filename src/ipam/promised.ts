@@ -4,11 +4,13 @@
  *
  *  the address is    a Service that has it           a Service that asks for it                   any other Service
  *  reserved          keeps it, unless it is moved    gets it if the reservation is for it         never gets it
- *  kept              keeps it                        gets it in the same namespace, or by sharing gets it if the pool is full
+ *  kept              keeps it while sharing fits     gets it in the same namespace, or by sharing gets it if the pool is full
  */
+
 import { formatIp, type Ip, parseIp } from '../lib/ip.ts'
 import { type AddressNote, BINDS, type Reservation, untilOf } from '../model/reservation.ts'
 import type { Service } from '../model/service.ts'
+import { describeReservation, describeService, isVisibleTo } from '../model/tenancy.ts'
 import { quote } from '../model/wording.ts'
 import { addressesOf } from './address-lists.ts'
 import { familiesOf, stackOf } from './family.ts'
@@ -48,7 +50,7 @@ function wantedOf(ledger: Ledger, request: Request, reservation: Reservation): W
   const isHolder = addressesOf(service).some((address) => addresses.includes(address))
   const foreign = isHolder && service.key === takeFrom ? null : whyNotFor(ledger, request, reservation)
   if (foreign !== null) return no('addressReserved', `AddressReservation ${name} ${foreign}`)
-  const flaw = whyUnusable(ledger, reservation)
+  const flaw = whyUnusable(ledger, reservation, service.key)
   if (flaw !== null) return no('invalidReservation', `AddressReservation ${name} cannot be used: ${flaw}`)
   if (!own.ok) return own
   const families = stack === null ? [] : familiesOf(stack)
@@ -82,24 +84,29 @@ export function ipsOf({ addresses }: Pick<Reservation, 'addresses'>): readonly I
   return addresses.flatMap((address) => parseIp(address) ?? [])
 }
 
-/** Why no Service can get the addresses of this reservation, and what to do; null: one can. */
-export function whyUnusable(ledger: Ledger, reservation: Reservation): string | null {
+/**
+ * Why no Service can get the addresses of this reservation, and what to do; null: one can. `reader` is the Service that gets
+ * the message; without it, the message is for administrators.
+ */
+export function whyUnusable(ledger: Ledger, reservation: Reservation, reader?: string): string | null {
   const { pool, addresses } = reservation
   return (
-    flawIn(ledger, reservation) ??
+    flawIn(ledger, reservation, reader) ??
     (addresses.length > 0 ? null : `pool ${pool} has no free address; add addresses to the pool`)
   )
 }
 
 /** The same, as far as it is known before addresses are chosen. */
-export function flawIn(ledger: Ledger, reservation: Reservation): string | null {
+export function flawIn(ledger: Ledger, reservation: Reservation, reader?: string): string | null {
   const { name, flaw, pool, addresses, service } = reservation
-  if (flaw) return `${flaw.field}: ${flaw.message}`
+  if (flaw) return reader ? `${flaw.field} is invalid; its status says why` : `${flaw.field}: ${flaw.message}`
   if (pool !== '' && !ledger.pool(pool)) return `there is no pool ${quote(pool)}; create the pool, or change spec.pool`
   for (const what of [...addresses, service]) {
     const [first] = ledger.promises.reservationsOf(what)
-    if (first && first.name !== name)
-      return `${what} is in AddressReservation ${first.name}, too; delete one of the two`
+    if (!first || first.name === name) continue
+    const subject = reader && what === service ? describeService(reader, service) : what
+    const other = reader ? describeReservation(reader, first) : `AddressReservation ${first.name}`
+    return `${subject} is in ${other}, too; delete one of the two`
   }
   for (const ip of ipsOf(reservation)) {
     const found = ledger.poolAt(ip)
@@ -118,7 +125,7 @@ export function whyNotFor(ledger: Ledger, { service, terms }: Request, reservati
   if (!namespaces.includes(service.namespace))
     return `is not for namespace ${service.namespace}; an administrator can add the namespace to its spec.namespaces`
   const isSharing = terms.key !== '' && service.key !== takeFrom && isWithOwner(ledger, reservation)
-  return owner === '' || isSharing ? null : `belongs to ${owner}; ${moveFrom(owner, service)}`
+  return owner === '' || isSharing ? null : describeOwner(owner, service)
 }
 
 /** The same for an address of a family that spec.service lacks. No user of that address would check the terms of sharing. */
@@ -130,7 +137,11 @@ function whyNotBeside(
   const lease = owner === service.key ? null : ledger.leaseOf(owner)
   if (!lease || lease.ips.includes(address)) return null
   const conflict = ledger.conflict(service.key, { pool: lease.pool, ips: ipsOf({ addresses: lease.ips }), terms })
-  return conflict && `belongs to ${owner}; ${moveFrom(owner, service)}`
+  return conflict && describeOwner(owner, service)
+}
+
+function describeOwner(owner: string, service: Service): string {
+  return `belongs to ${describeService(service.key, owner)}; ${moveFrom(owner, service)}`
 }
 
 /** Whether spec.service has the addresses. */
@@ -140,7 +151,9 @@ export function isWithOwner(ledger: Ledger, { service, addresses }: Reservation)
 
 /** The end of a refusal that a move would resolve. */
 export function moveFrom(from: string, { key }: Pick<Service, 'key'>): string {
-  return `an administrator moves it with: kubectl metallb move ${from} ${key}`
+  return isVisibleTo(key, from)
+    ? `an administrator moves it with: kubectl metallb move ${from} ${key}`
+    : `an administrator can move it, and sees from where with: kubectl metallb explain service ${key}`
 }
 
 /** The Service that gives up its addresses for this request; '': none. */
@@ -158,26 +171,38 @@ export function leavingFor(ledger: Ledger, request: Request, ips: readonly Ip[])
 
 /** Why a promise to others keeps the Service from this address (canonical text); null: none does. */
 export function whyPromised(ledger: Ledger, request: Request, address: string): Refusal | null {
-  const { service, terms } = request
+  const { service } = request
   const [reservation] = ledger.promises.reservationsOf(address)
   const kept = ledger.promises.keptAt(address)
   if (!reservation && kept.length === 0) return null
   const isMoved = reservation?.takeFrom === service.key && isWithOwner(ledger, reservation)
-  if (addressesOf(service).includes(address) && !isMoved) return null
+  if (addressesOf(service).includes(address) && !isMoved) {
+    // A sharer must leave room for a deleted Service, as it had to while that one existed. A Service that never fitted
+    // beside the note got the address by other means, and the note is stale.
+    const own = ledger.promises.noteOf(service.key)
+    const sharers = own?.addresses.includes(address) ? kept.filter((note) => sharesWith(note, own)) : []
+    return whyRetained(request, address, sharers)
+  }
   const foreign = reservation
     ? (whyNotFor(ledger, request, reservation) ?? whyNotBeside(ledger, request, { reservation, address }))
     : null
-  if (foreign !== null)
+  if (reservation && foreign !== null)
     return {
       code: 'addressReserved',
-      message: `${address} is in AddressReservation ${reservation?.name}, which ${foreign}`,
+      message: `${address} is in ${describeReservation(service.key, reservation)}, which ${foreign}`,
     }
-  const note = kept.find((one) => {
+  return whyRetained(request, address, kept)
+}
+
+/** The refusal if the request would keep the Service of one of these notes from coming back to the address. */
+function whyRetained(request: Request, address: string, notes: readonly AddressNote[]): Refusal | null {
+  const { service, terms } = request
+  const note = notes.find((one) => {
     const isYielding = one.service.startsWith(`${service.namespace}/`) || one.service === displacedBy(request)
     return !isYielding && !sharesWith(one, terms)
   })
   if (!note) return null
-  const message = `${address} is kept for ${note.service} until ${untilOf(note)}; ${moveFrom(note.service, service)}`
+  const message = `${address} is kept for ${describeService(service.key, note.service)} until ${untilOf(note)}; ${moveFrom(note.service, service)}`
   return { code: 'addressKept', message }
 }
 

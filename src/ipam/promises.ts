@@ -7,7 +7,7 @@ import { compareTexts } from '../lib/order.ts'
 import type { AddressNote, Reservation } from '../model/reservation.ts'
 import { AddressLists } from './address-lists.ts'
 
-/** Why an address is not offered. `what` continues a sentence: "192.0.2.1 is". */
+/** Why an address is not offered. `what` continues a sentence: "192.0.2.1 is". It names nobody, because any tenant may read it. */
 export type Promised = Readonly<{ by: 'reservation' | 'kept'; what: string; sinceMs: number }>
 
 export class Promises {
@@ -49,11 +49,10 @@ export class Promises {
 
   /** Why the address is not offered; undefined: it is. */
   at(address: string): Promised | undefined {
-    const [reservation] = this.reservationsOf(address)
-    if (reservation)
-      return { by: 'reservation', what: `reserved by AddressReservation ${reservation.name}`, sinceMs: 0 }
+    if (this.reservationsOf(address).length > 0)
+      return { by: 'reservation', what: 'reserved by an AddressReservation', sinceMs: 0 }
     const [newest] = this.keptAt(address).toSorted((a, b) => b.sinceMs - a.sinceMs)
-    return newest && { by: 'kept', what: `kept for ${newest.service}`, sinceMs: newest.sinceMs }
+    return newest && { by: 'kept', what: 'kept for another Service', sinceMs: newest.sinceMs }
   }
 
   /** Marks all addresses again, after a change of pools. */

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Why a Service gets no address. The codes are stable (docs/errors.md explains each one). A message keeps the words
- * that MetalLB's users grep for, names both sides, and ends with the smallest change that would help, if there is one.
+ * that MetalLB's users grep for, names both sides unless one is in another namespace (model/tenancy.ts), and ends with the
+ * smallest change that would help, if there is one.
  */
 
 import { type Family, formatIp, type Ip } from '../lib/ip.ts'
+import { describeService, describeServices, isVisibleTo } from '../model/tenancy.ts'
 import { alternatives, join, list, quote } from '../model/wording.ts'
 import type { Stack } from './family.ts'
 import type { SharingConflict, Terms } from './sharing.ts'
@@ -191,9 +193,9 @@ export function addressAvoided(ip: Ip, pool: string): Refusal {
   return { code: 'addressAvoided', message }
 }
 
-/** Another program has written the address into the status of `user`. */
-export function addressOfOtherProgram(address: string, user: string): Refusal {
-  const message = `address also in use by ${user}: another program has written ${address} into its status; ask for another address`
+/** Another program has written the address into the status of `user`; `service` asks for it. */
+export function addressOfOtherProgram(service: string, address: string, user: string): Refusal {
+  const message = `address also in use by ${describeService(service, user)}: another program has written ${address} into its status; ask for another address`
   return { code: 'addressInUse', message }
 }
 
@@ -205,17 +207,20 @@ export function addressTaken(
 ): Refusal {
   const address = formatIp(ip)
   if (conflict.type === 'port') {
-    const message = `port ${conflict.port} is already in use on "${address}" by ${conflict.user}: change the port, or ask for another address`
+    const message = `port ${conflict.port} is already in use on "${address}" by ${describeService(service, conflict.user)}: change the port, or ask for another address`
     return { code: 'portInUse', message }
   }
-  const { users, theirs } = conflict
+  const { theirs } = conflict
+  const users = describeServices(service, conflict.users)
   if (terms.sharingKey === '' || theirs.sharingKey === '') {
     const cure = `free it there, ask for another address, or share it with an equal ${SHARING_ANNOTATION}`
     return { code: 'addressInUse', message: `${address} belongs to ${users.join(', ')}: ${cure}` }
   }
   const found = `can't change sharing key for "${service}", address also in use by ${users.join(',')}`
   if (terms.sharingKey !== theirs.sharingKey) {
-    const message = `${found}: ${address} is shared under the key ${quote(theirs.sharingKey)}, not ${quote(terms.sharingKey)}; make the keys equal`
+    const message = conflict.users.some((user) => isVisibleTo(service, user))
+      ? `${found}: ${address} is shared under the key ${quote(theirs.sharingKey)}, not ${quote(terms.sharingKey)}; make the keys equal`
+      : `${found}: ${address} is not shared under the key ${quote(terms.sharingKey)}; ask for another address, or agree on a key with its users`
     return { code: 'sharingKeyMismatch', message }
   }
   const message = `${found}: sharers of ${address} must all have externalTrafficPolicy Cluster, or all Local with one selector`

@@ -24,7 +24,7 @@ export function* clashWarnings(subject: Subject): Generator<Problem> {
     ...subject.services.map((service) => ({ service: withCertainAddresses(service, ledger), isForeign: false })),
     ...(subject.others ?? []).map((service) => ({ service, isForeign: service.type === 'LoadBalancer' })),
   ]
-  const clashes = new Clashes(ledger)
+  const clashes = new Clashes(ledger, (_, other) => other)
   const mixedGates = new MixedGates()
   for (const { service } of parties) {
     clashes.note(service)

@@ -16,7 +16,7 @@ export async function clashesIn(view: ControllerView): Promise<readonly Finding[
   const foreign = Array.from(view.services.foreign.values(), ({ service }) => service)
   if (!model || (foreign.length === 0 && own.every(({ externalIps }) => externalIps.length === 0))) return []
   const ledger = await new Rehearsal({ view, key: '', endpoints: [], speakers: null }).ledgerOf(model)
-  const clashes = new Clashes(ledger)
+  const clashes = new Clashes(ledger, (_, other) => other)
   for (const service of [...own, ...foreign]) clashes.note(service)
   const warningsOf = (service: Service, isForeign: boolean) => {
     return clashes.warningsOf({ service, isForeign }).map(({ reason, message }) => warning(service, reason, message))

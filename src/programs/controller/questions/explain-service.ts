@@ -14,8 +14,9 @@ import {
 import type { ClusterNetwork } from '../../../advice/warnings/subject.ts'
 import { allocate } from '../../../ipam/allocate.ts'
 import type { Ledger } from '../../../ipam/ledger.ts'
+import { describeAllocation, mismatchOf } from '../../../ipam/pools.ts'
 import { requestOf } from '../../../ipam/request.ts'
-import { parseIp } from '../../../lib/ip.ts'
+import { formatIp, parseIp } from '../../../lib/ip.ts'
 import { formatCidr, overlap, rangeAt } from '../../../lib/prefix.ts'
 import { listAt, textAt } from '../../../lib/unchecked.ts'
 import { annotation, PREFIX, unknownAnnotations } from '../../../model/annotations.ts'
@@ -88,6 +89,7 @@ export async function explainService(
       requestStep(service),
       ...inside,
       ...(isMember(service) ? [clustersStep(service, model, shared?.[0])] : []),
+      ...(ledger ? listClaimSteps(service, ledger) : []),
       ...(model && ledger ? [poolStep(service, model, ledger)] : []),
       ...(model && service.ingress.length > 0
         ? nodeSteps(service, {
@@ -213,6 +215,23 @@ function clustersStep(service: Service, model: Model | null, shared: GlobalServi
   }
 }
 
+/** Names who else has a claim to the requested addresses. The Service's own events leave out other namespaces. */
+function listClaimSteps(service: Service, ledger: Ledger): readonly ExplainStep[] {
+  const { wanted } = requestOf(service, ledger)
+  const facts = (wanted.ok ? wanted.ips.map(formatIp) : []).flatMap((address) => {
+    const users = [...ledger.holdersOf(address), ledger.reserverOf(address, service.key) ?? []].flat()
+    const retained = ledger.promises.keptAt(address).filter((note) => note.service !== service.key)
+    return [
+      ...(users.length === 0 ? [] : [`in use by ${list(users.toSorted())}`]),
+      ...retained.map((note) => `kept for ${note.service}`),
+      ...ledger.promises
+        .reservationsOf(address)
+        .map(({ name, service: owner }) => `in AddressReservation ${name}${owner && ` for ${owner}`}`),
+    ].map((text) => fact(null, text, address))
+  })
+  return facts.length === 0 ? [] : [{ title: 'Requested addresses', facts }]
+}
+
 /** In the order of their names, as the allocator sees them. */
 function poolStep(service: Service, { pools }: Model, ledger: Ledger): ExplainStep {
   const own = service.ingress.length > 0 ? service.annotations[`${PREFIX}ip-allocated-from-pool`] : undefined
@@ -224,13 +243,15 @@ function poolStep(service: Service, { pools }: Model, ledger: Ledger): ExplainSt
   return { title: 'Pools', facts: facts.length === 0 ? [fact(false, 'there is no IPAddressPool')] : facts }
 }
 
-/** Why this pool gives the Service no address; null if it could. The words are those of the refusal that it would get. */
+/** Why this pool gives the Service no address; null if it could. The words are mostly those of the refusal that it would get. */
 function passedOver(pool: Pool, service: Service, ledger: Ledger): string | null {
   const asked = annotation(service, 'address-pool') ?? ''
   if (asked !== '' && !ledger.means(asked, pool.name)) return `the Service asks for pool ${asked}`
   const { wanted } = requestOf(service, ledger)
   if (asked === '' && !pool.autoAssign && wanted.ok && wanted.ips.length === 0)
     return 'has autoAssign off, and the Service does not name it'
+  const mismatch = mismatchOf(pool, service)
+  if (mismatch !== null) return `${mismatch}; it is for ${describeAllocation(pool)}`
   const naming = {
     ...service,
     ingress: [],

@@ -74,13 +74,21 @@ export class Haproxy implements Filler {
       answers += await this.#ask(commands.slice(at, at + MOST_COMMANDS).join(';'))
     }
     const refused = commandsFor(await this.#read()).find((command) => commands.includes(command))
-    return refused === undefined ? '' : `it does not follow '${refused}', and answers '${shortened(answers)}'`
+    return refused === undefined ? '' : this.#logAnswer('it refuses a command', { command: refused, answer: answers })
+  }
+
+  /** Commands and answers name GlobalServices of all namespaces, so they go to the log. Returns the text for a status. */
+  #logAnswer(problem: string, { command = '', answer }: Readonly<{ command?: string; answer: string }>): string {
+    const failure = `${problem}; the log of the fleet controller has its answer`
+    if (failure !== this.failure)
+      this.#options.log.warn(`HAProxy answers '${shortened(answer)}'`, { details: { command } })
+    return failure
   }
 
   async #read(): Promise<readonly BalancerPort[]> {
     const answer = await this.#ask([...this.#options.deadlinesFor(this.#ports), 'show servers state'].join(';'))
     const ports = balancerPortsIn(answer)
-    if (!ports) throw new Fault({ code: 'noHaproxy' }, `it answers '${shortened(answer)}'`)
+    if (!ports) throw new Fault({ code: 'noHaproxy' }, this.#logAnswer('its state cannot be read', { answer }))
     this.#ports = ports
     return ports
   }

@@ -149,7 +149,7 @@ export class DnsEndpoints implements Publisher {
       const fault = own ? await faultOf(this.#write(key, own, ours)) : null
       first ??= fault
       const taken = service.hostnames.find((hostname) => owners.get(hostname) !== key)
-      const older = taken === undefined ? null : takenProblem(taken, owners.get(taken), new Set())
+      const older = taken === undefined ? null : takenProblem(taken, { key, owner: owners.get(taken) }, new Set())
       const other = older ?? endpointProblem(service, rivals) ?? this.#readProblem(key, ours)
       this.#report(key, fault ? failure(fault) : other)
     }

@@ -123,7 +123,7 @@ export class NamesPublisher implements Publisher {
   #openWriter(port: ControlPort): ZoneWriter {
     const { setup, clock, random } = this.#options
     const writer = new ZoneWriter({
-      server: new PowerDns(port),
+      server: new PowerDns(port, this.#options.log),
       startOf: (zone) => startOf(zone, setup),
       clock,
       random,

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Client of the HTTP API of one PowerDNS. It keeps its connection: a handshake of TLS takes longer than a request. */
+
 import { Agent, request } from 'node:http'
 import { Socket } from 'node:net'
 import type { RecordSet } from '../../../fleet/zone.ts'
 import { Fault, reasonOf } from '../../../lib/fault.ts'
+import type { Log } from '../../../lib/log.ts'
 import { fieldAt, listAt, parsedJson, textAt } from '../../../lib/unchecked.ts'
 import { answerIn, type ControlPort, controlFailureOf } from '../servers/control-port.ts'
 
@@ -18,10 +20,14 @@ const LONGEST_REASON = 200
 
 export class PowerDns {
   readonly #port: ControlPort
+  readonly #log: Pick<Log, 'warn'> | undefined
+  #lastRefusal = ''
   readonly #agent = new Agent({ keepAlive: true })
 
-  constructor(port: ControlPort) {
+  /** `log` gets the reasons for which PowerDNS refuses a request. They may name hostnames of any namespace, so no Fault has them. */
+  constructor(port: ControlPort, log?: Pick<Log, 'warn'>) {
     this.#port = port
+    this.#log = log
     this.#agent.createConnection = (_, onOpen) => {
       port.open().then(
         (socket) => onOpen?.(null, socket),
@@ -71,7 +77,9 @@ export class PowerDns {
       throw failure('PowerDNS does not answer: its control port cannot reach it')
     if (answer.status >= 300 && answer.status !== 404) {
       const why = textAt(answer.body, 'error').slice(0, LONGEST_REASON)
-      throw failure(`PowerDNS answers with status ${answer.status}${why && `: ${why}`}`)
+      if (why !== this.#lastRefusal) this.#log?.warn(`PowerDNS refuses a request: ${why}`)
+      this.#lastRefusal = why
+      throw failure(`PowerDNS answers with status ${answer.status}; the log of the fleet controller has its reason`)
     }
     return answer
   }
