@@ -56,3 +56,8 @@ test('a DNSEndpoint of somebody else with the same name is found', () => {
   const rival = endpoint('old', {}, 'SHOP.example.com.')
   assert.match(endpointProblem(GLOBAL, rivalsIn([ours, other, rival]))?.message ?? '', /^DNSEndpoint default\/old has/)
 })
+
+test('endpointProblem: does not name the DNSEndpoint of another namespace', () => {
+  const rival = { ...endpoint('secret', {}, 'shop.example.com'), namespace: 'secret' }
+  assert.match(endpointProblem(GLOBAL, rivalsIn([rival]))?.message ?? '', /^a DNSEndpoint of another namespace has/)
+})

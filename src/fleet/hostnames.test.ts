@@ -65,3 +65,14 @@ test('what is wrong says what to do', () => {
     'shop.example.org is in no zone that our DNS servers answer (lb.example.com, eu.lb.example.com); choose a name in one of them, or add its zone to fleet.dns.zones of the chart',
   )
 })
+
+test('shareHostnames: a problem does not name the GlobalService of another namespace', () => {
+  const claims = new Map([
+    ['d/new', { createdMs: 2, hostnames: ['shop.lb.example.com'] }],
+    ['dd/secret', { createdMs: 1, hostnames: ['shop.lb.example.com'] }],
+  ])
+  assert.equal(
+    shareHostnames(claims, SETUP).problems.get('d/new')?.message,
+    'a GlobalService of another namespace is older and has shop.lb.example.com; remove the name from one of the two',
+  )
+})

@@ -488,7 +488,7 @@ const REFUSED: [
     },
     {},
     'noAvailablePool',
-    'no available IPs: no pool is for this Service: pool a is pinned to namespace x; pool b is not for this Service: it wants label zone in (a, b)',
+    'no available IPs: no pool is for this Service: pool a is pinned to other namespaces than default; pool b is not for this Service: its serviceSelectors want other labels',
   ],
   [
     'a serviceAllocation that selects nothing',
@@ -516,14 +516,14 @@ const REFUSED: [
     { pools: [pool('b', '192.0.2.0/24', pinned({ namespaces: ['x'] }))] },
     from('b'),
     'poolNotForService',
-    'pool b not compatible for ip assignment: pool b is pinned to namespace x',
+    'pool b not compatible for ip assignment: pool b is pinned to other namespaces than default',
   ],
   [
     'an address of a pool for another namespace',
     { pools: [pool('b', '192.0.2.0/24', pinned({ namespaces: ['x', 'y'] }))] },
     ip('192.0.2.9'),
     'poolNotForService',
-    'pool b not compatible for ip assignment: 192.0.2.9 belongs to pool b, which is pinned to namespaces x and y',
+    'pool b not compatible for ip assignment: 192.0.2.9 belongs to pool b, which is pinned to other namespaces than default',
   ],
   [
     'a named pool that wants a label',
@@ -538,7 +538,7 @@ const REFUSED: [
     },
     asks({ 'address-pool': 'p', loadBalancerIPs: '10.0.3.110' }),
     'poolNotForService',
-    'pool p not compatible for ip assignment: 10.0.3.110 belongs to pool p, which is not for this Service: it wants label metallb.io/class=internal',
+    'pool p not compatible for ip assignment: 10.0.3.110 belongs to pool p, which is not for this Service: its serviceSelectors want other labels',
   ],
   [
     'a pool whose selectors want much',
@@ -568,7 +568,7 @@ const REFUSED: [
     },
     from('p'),
     'poolNotForService',
-    'pool p not compatible for ip assignment: pool p is not for this Service: it wants label a and no label b or label a not in (x, ) and label b',
+    'pool p not compatible for ip assignment: pool p is not for this Service: its serviceSelectors want other labels',
   ],
   [
     'an address in no pool',

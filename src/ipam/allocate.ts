@@ -3,15 +3,15 @@
  * Finds addresses for a Service that has none: exactly the requested ones, or its last ones, or the first of the requested pool, or the
  * first that an automatic pool offers. All of them come from one pool. Nothing is booked here.
  */
-import { formatIp } from '../lib/ip.ts'
+import { formatIp, type Ip } from '../lib/ip.ts'
 import type { Pool } from '../model/pool.ts'
 import { namesOf } from '../model/wording.ts'
 import { allocateExactly, type Found, no } from './admit.ts'
 import { familiesOf, primaryOf } from './family.ts'
 import type { Bid, Ledger } from './ledger.ts'
 import { automaticGroups, mismatchOf } from './pools.ts'
-import { suits, unlessHeldBack, whyNoneAutomatic, whyNothingFree } from './reasons.ts'
-import { recall } from './recall.ts'
+import { suits, unlessHeldBack, whyNoneAutomatic, whyNothingFree, whyWithheld } from './reasons.ts'
+import { isOwnDespiteHint, recall } from './recall.ts'
 import { noPools, poolNotForService, singleStackWithTwo, unknownFamily, unknownPool } from './refusal.ts'
 import type { Request } from './request.ts'
 
@@ -31,8 +31,22 @@ function search(ledger: Ledger, request: Request): Found {
   if (wanted.ips.length > 0) return allocateExactly(ledger, request, wanted.ips)
   if (stack === 'dual' && service.ipFamilyPolicy === 'SingleStack') return no(singleStackWithTwo())
   const bid = recall(ledger, request)
-  if (bid) return { ok: true, bid }
-  return pool === '' ? allocateAutomatically(ledger, request) : allocateFromPool(ledger, request)
+  if (bid) return dropWithheld(ledger, request, bid)
+  const found = pool === '' ? allocateAutomatically(ledger, request) : allocateFromPool(ledger, request)
+  return found.ok ? dropWithheld(ledger, request, found.bid) : found
+}
+
+/**
+ * The pool of `bid` was chosen as if no speaker had reported anything. If the report withholds what is left there, the Service
+ * waits, because a forged report must not send it to another pool.
+ */
+function dropWithheld(ledger: Ledger, request: Request, bid: Bid): Found {
+  const isWithheld = (ip: Ip) => ledger.isWithheldByReport(ip) && !isOwnDespiteHint(ledger, request, ip)
+  const withheld = bid.ips.find(isWithheld)
+  if (!withheld) return { ok: true, bid }
+  const ips = bid.ips.filter((ip) => !isWithheld(ip))
+  if (ips.length > 0 && request.service.ipFamilyPolicy === 'PreferDualStack') return { ok: true, bid: { ...bid, ips } }
+  return whyWithheld(ledger, request, { ...bid, ip: withheld })
 }
 
 function allocateFromPool(ledger: Ledger, request: Request): Found {
@@ -70,7 +84,7 @@ function choose(ledger: Ledger, request: Request, pools: readonly Pool[]): Found
   let fallback: Bid | null = null
   let lastChoice: Found | null = null
   for (const { name } of pools) {
-    const ips = families.map((family) => ledger.firstUsable(name, family, terms)).filter((ip) => ip !== null)
+    const ips = families.map((family) => ledger.findCandidate(name, family, terms)).filter((ip) => ip !== null)
     if (ips.length === families.length) {
       const found = { ok: true, bid: { pool: name, ips, terms } } as const
       if (!isLastChoice(ledger, ips)) return found

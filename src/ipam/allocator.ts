@@ -249,6 +249,7 @@ export class Allocator<One extends Applicant> {
     this.#waiting.free(this.ledger.reserve(service.key, []))
     this.#unnoticed.add(service.key)
     const events = [...verdict.events, ...this.notes.settled(service, lease)]
+    if (isAwaitingMove(service, verdict)) this.notes.forget(service.key)
     this.reservations.settled(service, lease)
     applicant.said = new Set(events.map(wordsOf))
     if (!isWritten(service, lease)) applicant.service = withHolding(service, lease ?? { ips: [], pool: null })
@@ -271,6 +272,15 @@ export class Allocator<One extends Applicant> {
   #touchAll(): void {
     for (const key of this.#applicants.keys()) this.#dirty.add(key)
   }
+}
+
+/**
+ * Whether the Service would have replaced all its addresses, and only a speaker's report makes it wait. A note would lead it
+ * back to the old addresses, so the report would have decided its pool.
+ */
+function isAwaitingMove(service: Service, { refusal }: Verdict): boolean {
+  const [had, awaited] = [addressesOf(service), refusal?.awaited]
+  return awaited !== undefined && had.length > 0 && !had.some((address) => awaited.includes(address))
 }
 
 function wordsOf({ reason, message }: ServiceEvent): string {

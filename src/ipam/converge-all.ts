@@ -14,7 +14,7 @@ import { converge, lacksSecond, prefersTwo, settle, type Verdict } from './conve
 import { primaryOf } from './family.ts'
 import type { Bid, Ledger } from './ledger.ts'
 import { reservationFor } from './promised.ts'
-import { recalled } from './recall.ts'
+import { findLastAddresses, recalled } from './recall.ts'
 import { type Request, requestOf } from './request.ts'
 import { hasAddress, review } from './review.ts'
 
@@ -85,6 +85,7 @@ function* keep(turn: Turn, services: readonly Service[]): Generator<ServedServic
 function* welcome(turn: Turn, services: readonly Service[]): Generator<ServedService, Service[]> {
   const { ledger, extending } = turn
   const others: Service[] = []
+  const displaced: Service[] = []
   for (const service of services) {
     const isKnown = ledger.promises.noteOf(service.key) || reservationFor(ledger, service)
     const request = isKnown && service.type === 'LoadBalancer' ? requestOf(service, ledger) : null
@@ -94,8 +95,11 @@ function* welcome(turn: Turn, services: readonly Service[]): Generator<ServedSer
       extending.push(service)
       yield null
     } else if (bid || request?.reservation) yield decided(turn, service, converge(ledger, service))
+    else if (request && findLastAddresses(ledger, request)) displaced.push(service)
     else others.push(service)
   }
+  // A hint keeps these from their last addresses. It must not also let a newcomer take their place in the pool.
+  for (const service of displaced) yield decided(turn, service, converge(ledger, service))
   return others
 }
 

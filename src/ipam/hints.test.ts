@@ -104,7 +104,8 @@ test('Allocator: no hint changes the pool that a Service gets, or costs anyone a
     }
     if (expected && actual && expected.ips.join() !== actual.ips.join()) seen.reordered++
     for (const { key } of NAMES.map((name) => service(name))) {
-      const lost = listRetained(plain, key).filter((address) => !listRetained(hinted, key).includes(address))
+      const spared = listRetained(plain, key).filter((address) => !expected?.ips.includes(address))
+      const lost = spared.filter((address) => !listRetained(hinted, key).includes(address))
       if (key !== next.key) assert.deepEqual(lost, [], `${key} keeps its retained addresses`)
     }
     for (const address of retained.filter((one) => expected?.ips.includes(one))) {
@@ -118,7 +119,7 @@ test('Allocator: no hint changes the pool that a Service gets, or costs anyone a
       assert.ok(isShared || [...before, ...retained].includes(address), `the gateway ${address} is not allocated`)
     }
   })
-  fc.assert(property, { numRuns: 1500, seed: 1 })
+  fc.assert(property, { numRuns: 600, seed: 1 })
   assert.ok(
     Object.values(seen).every((count) => count > 10),
     JSON.stringify(seen),

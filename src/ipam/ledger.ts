@@ -10,7 +10,7 @@ import { Promises } from './promises.ts'
 import { isBuggy, UNBOUNDED } from './ranges.ts'
 import { Room } from './room.ts'
 import type { SharingConflict, Terms } from './sharing.ts'
-import type { Taken, TakenAddresses } from './taken.ts'
+import { isUnauthenticated, type Taken, type TakenAddresses } from './taken.ts'
 
 /** The addresses of a Service, in canonical text and in the order of their assignment, all from one pool. */
 export type Lease = Readonly<{ pool: string; ips: readonly string[] }>
@@ -96,7 +96,7 @@ export class Ledger {
     const placed = this.#placed([address])
     const taken = this.#taken.get(address)
     // A reserved or kept address stays so, whatever a hint says.
-    const promised = taken && taken.by !== 'hint' ? undefined : this.promises.at(address)
+    const promised = taken && !isUnauthenticated(taken) ? undefined : this.promises.at(address)
     for (const { room, bits } of placed)
       room.mark(bits, promised ? { ...promised, ip: { family: room.family, bits } } : taken)
     return placed.map(({ pool }) => pool)
@@ -141,7 +141,18 @@ export class Ledger {
 
   /** The first address of the pool, in the order of its spec, that a Service without one can have. */
   firstUsable(pool: string, family: Family, terms: Terms): Ip | null {
+    const ip = this.findCandidate(pool, family, terms)
+    return ip && !this.isWithheldByReport(ip) ? ip : null
+  }
+
+  /** Like `firstUsable`, but may return an address that `isWithheldByReport`. Pools are compared by this. */
+  findCandidate(pool: string, family: Family, terms: Terms): Ip | null {
     return this.#roomsOf(pool)[family].firstUsable(terms)
+  }
+
+  /** Whether a speaker reports the address as that of a gateway or the like, and no Service has it already. */
+  isWithheldByReport(ip: Ip): boolean {
+    return this.takenAt(ip)?.isReported === true && !this.isLeased(formatIp(ip))
   }
 
   /** The addresses of the pool that nothing has, in the order in which they are given. Read only as many as needed. */

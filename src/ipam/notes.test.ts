@@ -42,13 +42,13 @@ for (const [name, next, address] of NEXT) {
   })
 }
 
-test('kept: the refusal names the move, and ends with the time', () => {
+test('kept: the refusal says what an administrator can do, and ends with the time', () => {
   const cluster = afterDeletion()
   cluster.apply(service('bank/web', first))
   assert.deepEqual(cluster.verdicts.get('bank/web')?.refusal, {
     code: 'addressKept',
     message:
-      '192.0.2.1 is kept for shop/web until 1970-01-01T01:00:00Z; an administrator moves it with: kubectl metallb move shop/web bank/web',
+      '192.0.2.1 is kept for a Service of another namespace until 1970-01-01T01:00:00Z; an administrator can move it, and sees from where with: kubectl metallb explain service bank/web',
   })
   cluster.advance(HOUR - 1)
   assert.equal(addressOf(cluster, 'bank/web'), undefined)
@@ -134,7 +134,7 @@ test('kept: an address in the status of another Service is not taken back, and a
   assert.equal(addressOf(cluster, 'shop/web'), '192.0.2.2')
   assert.match(
     said(cluster, 'keptAddressLost').join(),
-    /^192.0.2.1 was kept for this Service, and is not taken back: .* bank\/gateway/,
+    /^192.0.2.1 was kept for this Service, and is not taken back: .* another program has written/,
   )
 })
 

@@ -9,15 +9,18 @@ import { join, list } from '../model/wording.ts'
  * Why serviceAllocation excludes this Service from the pool, as the end of a sentence about the pool; null: it does
  * not. Namespaces and selectors must both match. One entry of each list is enough, and an empty list restricts nothing.
  *
- * The tenant reads this, so it names neither the other namespaces nor the labels, which any tenant could copy.
+ * The tenant reads this, so it never names other namespaces. Any tenant could copy the labels, so only one whose namespace the
+ * pool lists learns them.
  */
 export function mismatchOf({ allocation }: Pool, service: Service): string | null {
   if (!allocation) return null
   const { namespaces, serviceSelectors } = allocation
-  if (namespaces.size > 0 && !namespaces.has(service.namespace))
+  if (namespaces.size > 0 && !namespaces.has(service.namespace)) {
     return `is pinned to other namespaces than ${service.namespace}`
+  }
   if (serviceSelectors.length === 0) return null
   if (serviceSelectors.some((selector) => matches(selector, service.labels))) return null
+  if (namespaces.size > 0) return `is not for this Service: it wants ${join(serviceSelectors.map(describe), ' or ')}`
   return 'is not for this Service: its serviceSelectors want other labels'
 }
 

@@ -12,12 +12,12 @@
  *
  * Row 3 applies to what rows 1 and 2 leave, so it gives way to what the Service itself has to change.
  */
-import { type Family, otherFamily } from '../lib/ip.ts'
+import { type Family, formatIp, type Ip, otherFamily } from '../lib/ip.ts'
 import type { Pool } from '../model/pool.ts'
 import { namesOf } from '../model/wording.ts'
 import { admit, type Found, no } from './admit.ts'
 import { familiesOf } from './family.ts'
-import type { Ledger } from './ledger.ts'
+import type { Bid, Ledger } from './ledger.ts'
 import { mismatchOf } from './pools.ts'
 import {
   autoAssignOff,
@@ -41,14 +41,27 @@ export function whyNothingFree(ledger: Ledger, request: Request, pools: readonly
   const unshared = whyNotShared(ledger, request, suitable)
   if (unshared) return unshared
   const fills: Fill[] = suitable.flatMap((pool) =>
-    familiesOf(stack).map((family) => {
-      const { assigned, capacity, withheld, firstWithheld } = ledger.fill(pool.name, family)
-      const only = ledger.fill(pool.name, otherFamily(family)).capacity === 0n
-      return { pool: pool.name, family, only, assigned, capacity, withheld, firstWithheld }
-    }),
+    familiesOf(stack).map((family) => measureFill(ledger, pool.name, family)),
   )
   const full = fills.filter(({ assigned, capacity, withheld = 0n }) => capacity > 0n && assigned + withheld >= capacity)
   return no(poolExhausted(asked, full), namesOf(suitable))
+}
+
+/** The refusal if the Service would get the bid, but a speaker reports its address `ip` as a gateway or the like. */
+export function whyWithheld(ledger: Ledger, request: Request, { pool, ips, ip }: Bid & Readonly<{ ip: Ip }>): Found {
+  const fill = measureFill(ledger, pool, ip.family)
+  const { code, message } = poolExhausted(request.pool, [
+    { ...fill, withheld: fill.withheld || 1n, firstWithheld: ledger.takenAt(ip) },
+  ])
+  const advice = 'add addresses to the pool, or remove the taken addresses from it so that another pool can be used'
+  const permitted = ledger.pools.filter((one) => mismatchOf(one, request.service) === null)
+  return no({ code, message: `${message}; ${advice}`, awaited: ips.map(formatIp) }, namesOf(permitted))
+}
+
+function measureFill(ledger: Ledger, pool: string, family: Family): Fill {
+  const { assigned, capacity, withheld, firstWithheld } = ledger.fill(pool, family)
+  const only = ledger.fill(pool, otherFamily(family)).capacity === 0n
+  return { pool, family, only, assigned, capacity, withheld, firstWithheld }
 }
 
 /** The refusal if no pool that assigns addresses automatically has what this Service needs. */

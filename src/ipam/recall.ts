@@ -9,7 +9,7 @@ import { ipsOf } from './promised.ts'
 import { autoAssignOff } from './refusal.ts'
 import { isOpen, type Request } from './request.ts'
 import { type ServiceEvent, warning } from './review.ts'
-import { isServedBy, sentenceAbout } from './taken.ts'
+import { isServedBy, isUnauthenticated, sentenceAbout } from './taken.ts'
 
 /** Those of its last addresses that the Service can have; null: none. */
 export function recalled(ledger: Ledger, request: Request): Bid | null {
@@ -29,15 +29,14 @@ export function recall(ledger: Ledger, request: Request): Bid | null {
   const families = familiesOf(stack)
   const ips = families.flatMap((family) => {
     const last = bid.ips.find((ip) => ip.family === family)
-    if (!last) return ledger.firstUsable(bid.pool, family, terms) ?? []
-    const [free = last] = isAvoided(ledger, request, last) ? ledger.freeIn(bid.pool, family) : []
-    return free
+    if (!last) return ledger.findCandidate(bid.pool, family, terms) ?? []
+    return isAvoided(ledger, request, last) ? (ledger.findUnclaimed(bid.pool, family) ?? last) : last
   })
   return ips.length === families.length || service.ipFamilyPolicy === 'PreferDualStack' ? { ...bid, ips } : null
 }
 
 /** The last addresses that the Service could have again if there were no hints; null: none. */
-function findLastAddresses(ledger: Ledger, request: Request): Bid | null {
+export function findLastAddresses(ledger: Ledger, request: Request): Bid | null {
   const bids = lastOf(ledger, request).flatMap((ip) => {
     const found = again(ledger, request, ip)
     return found.ok ? found.bid : []
@@ -47,9 +46,17 @@ function findLastAddresses(ledger: Ledger, request: Request): Bid | null {
 }
 
 /** A hint is no proof, so it takes away neither a kept address nor one that the Service would share with another. */
-function isAvoided(ledger: Ledger, { service }: Request, ip: Ip): boolean {
-  const isKept = ledger.promises.noteOf(service.key)?.state === 'Kept'
-  return ledger.takenAt(ip)?.by === 'hint' && !isKept && !ledger.isLeased(formatIp(ip))
+function isAvoided(ledger: Ledger, request: Request, ip: Ip): boolean {
+  const taken = ledger.takenAt(ip)
+  if (!taken || !isUnauthenticated(taken)) return false
+  return !isOwnDespiteHint(ledger, request, ip) && !ledger.isLeased(formatIp(ip))
+}
+
+/** Whether the address is kept for the Service, or the Service had it last and is the name server that speakers report. */
+export function isOwnDespiteHint(ledger: Ledger, { service }: Request, ip: Ip): boolean {
+  const [note, taken] = [ledger.promises.noteOf(service.key), ledger.takenAt(ip)]
+  if (!note?.addresses.includes(formatIp(ip))) return false
+  return note.state === 'Kept' || (taken !== undefined && isServedBy(taken, service))
 }
 
 /** The warning for a Service that gets `ips`, if another address was kept for it. */
@@ -72,7 +79,7 @@ function again(ledger: Ledger, request: Request, ip: Ip): Found {
   const { service, terms } = request
   const isKept = ledger.promises.noteOf(service.key)?.state === 'Kept'
   const taken = ledger.takenAt(ip)
-  if (taken && !isServedBy(taken, service) && taken.by !== 'hint')
+  if (taken && !isServedBy(taken, service) && !isUnauthenticated(taken))
     return no({ code: 'addressInUse', message: sentenceAbout(taken) })
   // Unless the address is kept for it, the Service has no more right to it than any other.
   const promised = isKept ? undefined : ledger.promises.at(formatIp(ip))

@@ -47,7 +47,8 @@ export const REFUSAL_CODES = [
 ] as const
 
 export type RefusalCode = (typeof REFUSAL_CODES)[number]
-export type Refusal = Readonly<{ code: RefusalCode; message: string }>
+/** `awaited`: the addresses that the Service would have if no speaker had reported a gateway or the like. */
+export type Refusal = Readonly<{ code: RefusalCode; message: string; awaited?: readonly string[] }>
 
 export const FAMILY_NAME: Readonly<Record<Family, string>> = { ipv4: 'IPv4', ipv6: 'IPv6' }
 const POOL_ANNOTATION = 'annotation metallb.io/address-pool'

@@ -138,13 +138,13 @@ const MOVES: readonly (readonly [string, readonly Service[], RegExp | null])[] =
   [
     'a port is in use',
     [sharing, sibling, next(shares('k', 'UDP/53'))],
-    /port UDP\/53 is already in use .* by shop\/udp: change the port/,
+    /kept by shop\/udp\): port UDP\/53 is already in use .*: change the port/,
   ],
-  ['the sharing key differs', [sharing, sibling, next(shares('m', 'TCP/53'))], /is shared under the key "k", not "m"/],
+  ['the sharing key differs', [sharing, sibling, next(shares('m', 'TCP/53'))], /is not shared under the key "m"/],
   [
     'a Service of two families cannot share it',
     [sharing, sibling, next({ ...dual, ...holds('192.0.2.5', '2001:db8::5') })],
-    /^edge\/new cannot have the address: .*shop\/udp/,
+    /^edge\/new cannot have the address \(used or kept by shop\/udp\)/,
   ],
   ['the family differs', [old(), next({ ...ipv6, ...holds('2001:db8::5') })], /add IPv4 to spec.ipFamilies/],
   [

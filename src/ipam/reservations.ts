@@ -3,10 +3,13 @@
  * Follows the reservations of administrators: wakes the Services that a change concerns, chooses addresses for those that
  * only name a pool, and says who has each one. A move needs nothing here: promised.ts lets spec.service take the addresses.
  */
+
 import { isDeepStrictEqual } from 'node:util'
 import { formatIp } from '../lib/ip.ts'
 import { BINDS, type Reservation } from '../model/reservation.ts'
 import type { Service } from '../model/service.ts'
+import { isVisibleTo } from '../model/tenancy.ts'
+import { list } from '../model/wording.ts'
 import { AddressLists, addressesOf } from './address-lists.ts'
 import { allocateExactly } from './admit.ts'
 import type { Lease, Ledger } from './ledger.ts'
@@ -119,7 +122,7 @@ export class Reservations {
   }
 
   /** Null also while spec.service does not exist and nobody else has the addresses: they wait for it. */
-  #whyNotWithOwner({ service: key }: Reservation, holder: string): string | null {
+  #whyNotWithOwner({ service: key, addresses, takeFrom }: Reservation, holder: string): string | null {
     if (key === '' || key === holder) return null
     const service = this.#hooks.serviceOf(key)
     const cannot = `${key} cannot have the address`
@@ -129,7 +132,16 @@ export class Reservations {
         : null
     const request = requestOf(service, this.#ledger)
     const found = request.wanted.ok ? allocateExactly(this.#ledger, request, request.wanted.ips) : request.wanted
-    return found.ok ? `${cannot}: its events say why` : `${cannot}: ${found.refusal.message}`
+    if (found.ok) return `${cannot}: its events say why`
+    // Only administrators read this status, so it names the Services that the refusal leaves out.
+    const hidden = addresses
+      .flatMap((address) => [
+        ...this.#ledger.holdersOf(address),
+        ...this.#ledger.promises.keptAt(address).map((note) => note.service),
+      ])
+      .filter((other) => other !== takeFrom && !isVisibleTo(key, other))
+    const others = hidden.length === 0 ? '' : ` (used or kept by ${list([...new Set(hidden)].toSorted())})`
+    return `${cannot}${others}: ${found.refusal.message}`
   }
 
   /** A Service that binds the reservation brings its addresses along. The last leader may have chosen them, and died. */

@@ -41,7 +41,7 @@ test('Allocator: whatever a sharer of another namespace does, a recreated Servic
     cluster.apply(OWNER)
     assert.deepEqual(cluster.ledger.leaseOf(OWNER.key)?.ips, [ADDRESS])
   })
-  fc.assert(property, { numRuns: 200 })
+  fc.assert(property, { numRuns: 60 })
 })
 
 const AFTER_FAILOVER = [

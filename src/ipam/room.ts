@@ -34,6 +34,8 @@ export class Room {
   #kept: Positions = null
   /** The positions of the others without a user. */
   #withheld: Positions = null
+  /** Those of `#withheld` of which only a speaker says so. */
+  #reported: Positions = null
   #assigned = 0n
   /** By `key` of the terms, and once more by the sharing key alone (`anyTerms`). */
   readonly #shared = new Map<string, SharedAddresses>()
@@ -67,13 +69,14 @@ export class Room {
 
   /**
    * The first address in the order of the pool that is free, or in use by Services that share it on these terms. If there
-   * is none, the first with a hint, and only then the one that is kept longest: a forged hint must not cost a kept address.
+   * is none, the first with a hint, then the first that a speaker's report withholds, and only then the one that is kept
+   * longest: a forged hint or report must not cost a kept address.
    */
   firstUsable(terms: Terms): Ip | null {
     const free = this.#free.firstFree()
     const shared = this.#shared.get(terms.key)?.firstWithout(terms.ports) ?? null
     const isOpen = shared !== null && this.#isShareable(this.#free.addressAt(shared))
-    const last = findFirstPosition(this.#hinted) ?? findFirstPosition(this.#kept)
+    const last = findFirstPosition(this.#hinted) ?? first(this.#reported)?.key ?? findFirstPosition(this.#kept)
     const position = isOpen && (free === null || shared < free) ? shared : (free ?? last)
     return position === undefined ? null : { family: this.family, bits: this.#free.addressAt(position) }
   }
@@ -89,10 +92,15 @@ export class Room {
     for (const bits of this.#free.addresses()) yield { family: this.family, bits }
   }
 
-  /** The Services of a name server share its address for TCP and UDP. */
+  /** Nothing unauthenticated separates Services that share, such as those of a name server for TCP and UDP. */
   #isShareable(bits: bigint): boolean {
     const by = this.#taken.get(bits)?.by
-    return !this.#reserved.has(bits) && (by === undefined || by === 'hint' || by === 'nameServer')
+    return !this.#reserved.has(bits) && (by === undefined || by === 'hint' || this.#isReported(bits))
+  }
+
+  #isReported(bits: bigint): boolean {
+    const mark = this.#taken.get(bits)
+    return mark !== undefined && 'isReported' in mark && mark.isReported === true
   }
 
   /** Sets who else has the address; undefined: nobody. A Service that uses it keeps it. */
@@ -170,6 +178,7 @@ export class Room {
     else if (by === 'hint') this.#hinted = remove(this.#hinted, this.#rankOf(bits))
     else if (by === 'kept') this.#kept = remove(this.#kept, this.#rankOf(bits))
     else this.#withheld = remove(this.#withheld, position)
+    if (this.#isReported(bits)) this.#reported = remove(this.#reported, position)
     this.#assigned++
   }
 
@@ -180,6 +189,7 @@ export class Room {
     else if (by === 'hint') this.#hinted = insert(this.#hinted, this.#rankOf(bits), null)
     else if (by === 'kept') this.#kept = insert(this.#kept, this.#rankOf(bits), null)
     else this.#withheld = insert(this.#withheld, position, null)
+    if (this.#isReported(bits)) this.#reported = insert(this.#reported, position, null)
     this.#assigned--
   }
 

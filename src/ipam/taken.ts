@@ -9,8 +9,9 @@
  *  of a BGPPeer                                   only if it asks for it            the same, unless it has the peer's port
  *  on an interface of a node, or answers a probe  last of the free ones of its pool keeps it
  *
- * The last row is a hint: any host on the link can forge an answer, and one speaker reports it. A hint therefore only
- * reorders the free addresses of one pool. It never decides which pool a Service gets, and never costs a retained address.
+ * Only Nodes and BGPPeers are authenticated. All else comes from one speaker, and any host on the link can forge an answer to
+ * a probe. So it never decides which pool a Service gets, and never costs a retained address (`isUnauthenticated`). A Service
+ * whose pool has only reported gateways and the like left waits: to allocate one could take the whole network down.
  */
 import { formatIp, type Ip, parseIp, WIDTH } from '../lib/ip.ts'
 import { parseCidr, rangeOf } from '../lib/prefix.ts'
@@ -29,6 +30,8 @@ export type Taken = Readonly<{
   port?: number
   /** The hint comes from a host that answers for many addresses, as a router with proxy ARP does for unused ones. */
   isWeak?: boolean
+  /** It comes from `status.networks` of a speaker. */
+  isReported?: boolean
 }>
 
 /** The parts of a `Model` that name addresses of other machines. */
@@ -56,7 +59,7 @@ const DNS_PORT = 53
 /** A MAC address that answers for this many free addresses may be a router with proxy ARP. */
 const MIN_PROXY_ANSWERS = 4
 
-/** If several have one address, the row that is first in the table counts. */
+/** If several have one address, a Node or a BGPPeer counts, and then the row that is first in the table. */
 export function takenAddresses(
   configured: ConfiguredHosts | null,
   networks: readonly NodeNetwork[] = [],
@@ -68,18 +71,19 @@ export function takenAddresses(
   }
   for (const { name, addresses } of configured?.nodes.values() ?? [])
     for (const ip of addresses) add(ip, { by: 'node', what: `the address of Node ${name}` })
-  for (const { prefix, nodeAddresses = [], gateways = [], nameServers = [], isSubnet } of networks) {
-    for (const text of nodeAddresses) add(parseIp(text), { by: 'node', what: 'the address of a node' })
-    for (const text of gateways) add(parseIp(text), { by: 'gateway', what: 'a gateway of the nodes' })
-    // Any other prefix is only an on-link route, such as one for the pool itself, and all of its addresses are usable.
-    const [first, last] = isSubnet || nodeAddresses.length + gateways.length > 0 ? endsOf(prefix) : []
-    add(first, { by: 'network', what: `the first address of the network ${prefix}` })
-    add(last, { by: 'network', what: `the last address of the network ${prefix}` })
-    for (const text of nameServers)
-      add(parseIp(text), { by: 'nameServer', what: 'a name server of the nodes', port: DNS_PORT })
-  }
   for (const { name, address, port } of configured?.peers ?? [])
     add(address, { by: 'bgpPeer', what: `the address of BGPPeer ${name}`, port })
+  const report: typeof add = (ip, user) => add(ip, { ...user, isReported: true })
+  for (const { prefix, nodeAddresses = [], gateways = [], nameServers = [], isSubnet } of networks) {
+    for (const text of nodeAddresses) report(parseIp(text), { by: 'node', what: 'the address of a node' })
+    for (const text of gateways) report(parseIp(text), { by: 'gateway', what: 'a gateway of the nodes' })
+    // Any other prefix is only an on-link route, such as one for the pool itself, and all of its addresses are usable.
+    const [first, last] = isSubnet || nodeAddresses.length + gateways.length > 0 ? endsOf(prefix) : []
+    report(first, { by: 'network', what: `the first address of the network ${prefix}` })
+    report(last, { by: 'network', what: `the last address of the network ${prefix}` })
+    for (const text of nameServers)
+      report(parseIp(text), { by: 'nameServer', what: 'a name server of the nodes', port: DNS_PORT })
+  }
   for (const [node, addresses] of interfaces)
     for (const one of addresses)
       add(parseIp(one.address), { by: 'hint', what: `in use on interface ${one.interface} of Node ${node}` })
@@ -94,6 +98,11 @@ export function takenAddresses(
     }
   }
   return taken
+}
+
+/** Whether only a speaker, or a host that answered its probe, says that the address is taken. */
+export function isUnauthenticated({ by, isReported = false }: Taken): boolean {
+  return by === 'hint' || isReported
 }
 
 /** A link between two machines uses both of its addresses (RFC 3021, RFC 6164). */

@@ -269,3 +269,17 @@ for (const [kind, name, pools, announcer, isTold] of OUTSIDE) {
     )
   })
 }
+
+test("explain service: names the holder in another namespace, and does not propose that holder's sharing key", async () => {
+  const asks = (key: string) => ({ 'metallb.io/loadBalancerIPs': '192.0.2.1', 'metallb.io/allow-shared-ip': key })
+  const spec = { type: 'LoadBalancer', ports: [{ port: 443 }] }
+  const explainBeside = (namespace: string) => {
+    const holder = core('Service', 'a', { spec }, { namespace, annotations: asks('secret') })
+    const objects = [...OBJECTS.filter(({ kind }) => kind !== 'Service'), holder, service('b', asks('guess'))]
+    return asked('service', 'shop/b', { objects })
+  }
+  const foreign = JSON.stringify(await explainBeside('bank'))
+  assert.match(foreign, /in use by bank\/a/)
+  assert.doesNotMatch(foreign, /secret/)
+  assert.match((await explainBeside('shop')).remedy?.fix ?? '', /secret/)
+})

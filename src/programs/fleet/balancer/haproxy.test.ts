@@ -39,3 +39,11 @@ test('an answer cannot fill our memory', async () => {
   const { failure } = await fill([Buffer.alloc(2 ** 25), Buffer.alloc(1)])
   assert.equal(failure, 'its answer is larger than 32 MiB')
 })
+
+test('Haproxy: the failure, which goes into the status of every GlobalService, quotes no command and no answer', async () => {
+  for (const answer of ['# be_name srv_admin_state\n80:secret:secret 0\n', 'secret']) {
+    const { failure } = await fill([Buffer.from(answer)])
+    assert.match(failure, /the log of the fleet controller/)
+    assert.doesNotMatch(failure, /secret/)
+  }
+})
