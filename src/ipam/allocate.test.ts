@@ -538,7 +538,7 @@ const REFUSED: [
     },
     asks({ 'address-pool': 'p', loadBalancerIPs: '10.0.3.110' }),
     'poolNotForService',
-    'pool p not compatible for ip assignment: 10.0.3.110 belongs to pool p, which is not for this Service: its serviceSelectors want other labels',
+    'pool p not compatible for ip assignment: 10.0.3.110 belongs to pool p, which is not for this Service: it wants label metallb.io/class=internal',
   ],
   [
     'a pool whose selectors want much',

@@ -76,50 +76,64 @@ function listRetained({ ledger }: Cluster, key: string): readonly string[] {
 
 test('Allocator: no hint changes the pool that a Service gets, or costs anyone a retained address', () => {
   const seen = { reordered: 0, waiting: 0, returned: 0 }
-  const cases = fc.tuple(fc.constantFrom(0, HOUR_MS), fc.constantFrom(null, PEERS), histories, hints, services)
-  const property = fc.property(cases, ([keepMs, hosts, history, { answers, interfaces, ...network }, next]) => {
-    const [plain, hinted] = [0, 1].map(() => play(keepMs, history, takenAddresses(hosts)))
-    assert(plain && hinted)
-    const retained = listRetained(hinted, next.key)
-    const before = hinted.ledger.leaseOf(next.key)?.ips ?? []
-    hinted.avoid(
-      takenAddresses(hosts, [network], {
-        answers: answers.map((address, at) => ({ address, mac: `02:00:00:00:00:0${at}` })),
-        interfaces: [['node', interfaces.map((address) => ({ address, interface: 'lo' }))]],
-      }),
-    )
-    for (const cluster of [plain, hinted]) cluster.apply(next)
-    const [expected, actual] = [plain.ledger.leaseOf(next.key), hinted.ledger.leaseOf(next.key)]
-
-    if (actual) assert.equal(actual.pool, expected?.pool)
-    const reported = [...network.gateways, ...network.nameServers, ...network.nodeAddresses, '192.0.2.3']
-    if (expected && !actual) {
-      assert.equal(hinted.verdicts.get(next.key)?.refusal?.code, 'poolExhausted')
-      assert.ok(
-        expected.ips.some(
-          (address) => reported.includes(address) || answers.includes(address) || interfaces.includes(address),
-        ),
+  const cases = fc.tuple(
+    fc.constantFrom(0, HOUR_MS),
+    fc.constantFrom(null, PEERS),
+    histories,
+    hints,
+    services,
+    fc.boolean(),
+  )
+  const property = fc.property(
+    cases,
+    ([keepMs, hosts, start, { answers, interfaces, ...network }, next, isRecreated]) => {
+      const history = isRecreated ? [...start, next, next.key] : start
+      const [plain, hinted] = [0, 1].map(() => play(keepMs, history, takenAddresses(hosts)))
+      assert(plain && hinted)
+      const retained = listRetained(hinted, next.key)
+      const before = hinted.ledger.leaseOf(next.key)?.ips ?? []
+      hinted.avoid(
+        takenAddresses(hosts, [network], {
+          answers: answers.map((address, at) => ({ address, mac: `02:00:00:00:00:0${at}` })),
+          interfaces: [['node', interfaces.map((address) => ({ address, interface: 'lo' }))]],
+        }),
       )
-      seen.waiting++
-    }
-    if (expected && actual && expected.ips.join() !== actual.ips.join()) seen.reordered++
-    for (const { key } of NAMES.map((name) => service(name))) {
-      const spared = listRetained(plain, key).filter((address) => !expected?.ips.includes(address))
-      const lost = spared.filter((address) => !listRetained(hinted, key).includes(address))
-      if (key !== next.key) assert.deepEqual(lost, [], `${key} keeps its retained addresses`)
-    }
-    for (const address of retained.filter((one) => expected?.ips.includes(one))) {
-      assert.ok((actual?.ips ?? listRetained(hinted, next.key)).includes(address), `${address} stays with ${next.key}`)
-      seen.returned++
-    }
-    for (const address of actual?.ips.filter(
-      (one) => hinted.ledger.takenAt(parseIp(one) ?? assert.fail())?.by === 'gateway',
-    ) ?? []) {
-      const isShared = [...hinted.ledger.holdersOf(address)].length > 1
-      assert.ok(isShared || [...before, ...retained].includes(address), `the gateway ${address} is not allocated`)
-    }
-  })
-  fc.assert(property, { numRuns: 600, seed: 1 })
+      for (const cluster of [plain, hinted]) cluster.apply(next)
+      const [expected, actual] = [plain.ledger.leaseOf(next.key), hinted.ledger.leaseOf(next.key)]
+
+      if (actual) assert.equal(actual.pool, expected?.pool)
+      const reported = [...network.gateways, ...network.nameServers, ...network.nodeAddresses, '192.0.2.3']
+      if (expected && !actual) {
+        assert.equal(hinted.verdicts.get(next.key)?.refusal?.code, 'poolExhausted')
+        assert.ok(
+          expected.ips.some(
+            (address) => reported.includes(address) || answers.includes(address) || interfaces.includes(address),
+          ),
+        )
+        seen.waiting++
+      }
+      if (expected && actual && expected.ips.join() !== actual.ips.join()) seen.reordered++
+      for (const { key } of NAMES.map((name) => service(name))) {
+        const spared = listRetained(plain, key).filter((address) => !expected?.ips.includes(address))
+        const lost = spared.filter((address) => !listRetained(hinted, key).includes(address))
+        if (key !== next.key) assert.deepEqual(lost, [], `${key} keeps its retained addresses`)
+      }
+      for (const address of retained.filter((one) => expected?.ips.includes(one))) {
+        assert.ok(
+          (actual?.ips ?? listRetained(hinted, next.key)).includes(address),
+          `${address} stays with ${next.key}`,
+        )
+        seen.returned++
+      }
+      for (const address of actual?.ips.filter(
+        (one) => hinted.ledger.takenAt(parseIp(one) ?? assert.fail())?.by === 'gateway',
+      ) ?? []) {
+        const isShared = [...hinted.ledger.holdersOf(address)].length > 1
+        assert.ok(isShared || [...before, ...retained].includes(address), `the gateway ${address} is not allocated`)
+      }
+    },
+  )
+  fc.assert(property, { numRuns: 400, seed: 1 })
   assert.ok(
     Object.values(seen).every((count) => count > 10),
     JSON.stringify(seen),

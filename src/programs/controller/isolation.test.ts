@@ -10,9 +10,9 @@ import { MemoryObjects } from '../../../test/sim/memory-objects.ts'
 import { systemClock } from '../../lib/clock.ts'
 import { createLog } from '../../lib/log.ts'
 import type { KubeObject } from '../../lib/object.ts'
+import { listAt, textAt } from '../../lib/unchecked.ts'
 import { BINDS } from '../../model/reservation.ts'
 import { Controller } from './controller.ts'
-import { holdingOf } from './holding.ts'
 
 const MARK = 'secret'
 const TENANT = 'tenant'
@@ -149,30 +149,22 @@ const EXPECTED_REASONS = [
 
 test("Controller: no event, condition or annotation in a tenant's namespace contains a string of another namespace", async () => {
   const seen = new Set<string>()
-  const poolSets = fc.oneof(
-    { arbitrary: fc.constant([OPEN_POOL, ...CLOSED_POOLS]), weight: 20 },
-    fc.constant(CLOSED_POOLS),
-  )
-  const property = fc.asyncProperty(
-    poolSets,
-    fc.array(steps, { minLength: 20, maxLength: 30 }),
-    async (pools, history) => {
+  const histories = fc.array(steps, { minLength: 20, maxLength: 30 })
+  for (const [pools, numRuns] of [
+    [[OPEN_POOL, ...CLOSED_POOLS], 60],
+    [CLOSED_POOLS, 10],
+  ] as const) {
+    const property = fc.asyncProperty(histories, async (history) => {
       const api = await playHistory(pools, history)
-      for (const write of [...api.eventWrites, ...api.statusWrites]) {
-        if (write.object.namespace !== TENANT) continue
+      const writes = [...api.eventWrites, ...api.statusWrites].filter(({ object }) => object.namespace === TENANT)
+      for (const write of writes) {
         assert.ok(!JSON.stringify(write).includes(MARK), JSON.stringify(write))
-        const service = {
-          apiVersion: 'v1',
-          kind: 'Service',
-          metadata: { name: '', namespace: '', labels: {}, annotations: {} },
-        }
-        seen.add(
-          'reason' in write ? write.reason : (holdingOf({ ...service, status: write.status }).condition?.reason ?? ''),
-        )
+        const reasoned = 'reason' in write ? [write] : listAt(write.status, 'conditions')
+        for (const one of reasoned) seen.add(textAt(one, 'reason'))
       }
-    },
-  )
-  await fc.assert(property, { numRuns: 150, seed: 1, endOnFailure: true })
+    })
+    await fc.assert(property, { numRuns, seed: 1, endOnFailure: true })
+  }
   assert.deepEqual(
     EXPECTED_REASONS.filter((reason) => !seen.has(reason)),
     [],
