@@ -5,7 +5,7 @@ import type { KubeObject } from '../lib/object.ts'
 import { annotationProblem, endpointProblem, type FoundEndpoint, foundEndpoint, rivalsIn } from './dns-rivals.ts'
 
 const [NEW, OLD] = ['external-dns.kubernetes.io/', 'external-dns.alpha.kubernetes.io/']
-const GLOBAL = { namespace: 'default', name: 'shop', hostnames: ['shop.example.com'] }
+const GLOBAL = { key: 'default/shop', hostnames: ['shop.example.com'] }
 
 function service(annotations: Readonly<Record<string, string>>): KubeObject {
   const metadata = { namespace: 'default', name: 'shop', labels: {}, annotations }

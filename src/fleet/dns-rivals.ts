@@ -58,13 +58,13 @@ export function rivalsIn(found: readonly FoundEndpoint[]): ReadonlyMap<string, F
 
 /** Whether a DNSEndpoint of somebody else has one of the names. */
 export function endpointProblem(
-  { namespace, name, hostnames }: Pick<GlobalService, 'namespace' | 'name' | 'hostnames'>,
+  { key, hostnames }: Pick<GlobalService, 'hostnames'> & Readonly<{ key: string }>,
   rivals: ReadonlyMap<string, FoundEndpoint>,
 ): ServiceProblem | null {
   const twice = hostnames.find((hostname) => rivals.has(hostname))
   const rival = twice === undefined ? undefined : rivals.get(twice)
   if (!rival) return null
-  const other = describeObject(`${namespace}/${name}`, 'DNSEndpoint', `${rival.namespace}/${rival.name}`)
+  const other = describeObject(key, 'DNSEndpoint', `${rival.namespace}/${rival.name}`)
   const message = `${other} has the name ${twice}, too, so that it may get the addresses of both; remove the name from one of them`
   return { code: 'hostnameWrittenTwice', message }
 }

@@ -114,8 +114,8 @@ test('Allocator: no hint changes the pool that a Service gets, or costs anyone a
       }
       if (expected && actual && expected.ips.join() !== actual.ips.join()) seen.reordered++
       for (const { key } of NAMES.map((name) => service(name))) {
-        const spared = listRetained(plain, key).filter((address) => !expected?.ips.includes(address))
-        const lost = spared.filter((address) => !listRetained(hinted, key).includes(address))
+        const spared: readonly string[] = listRetained(plain, key).filter((address) => !expected?.ips.includes(address))
+        const lost: readonly string[] = spared.filter((address) => !listRetained(hinted, key).includes(address))
         if (key !== next.key) assert.deepEqual(lost, [], `${key} keeps its retained addresses`)
       }
       for (const address of retained.filter((one) => expected?.ips.includes(one))) {

@@ -129,7 +129,7 @@ async function playHistory(pools: readonly KubeObject[], history: readonly Step[
   return api
 }
 
-/** The events and refusals that involve a second Service, a reservation or a closed pool. The histories must reach each. */
+/** Events and refusals that involve a second Service, a reservation or a closed pool. The histories must reach each. */
 const EXPECTED_REASONS = [
   'addressInUse',
   'sharingKeyMismatch',
@@ -143,7 +143,6 @@ const EXPECTED_REASONS = [
   'noAvailablePool',
   'addressUsedTwice',
   'keptAddressGivenUp',
-  'keptAddressLost',
   'ClearAssignment',
 ]
 

@@ -150,7 +150,7 @@ export class DnsEndpoints implements Publisher {
       first ??= fault
       const taken = service.hostnames.find((hostname) => owners.get(hostname) !== key)
       const older = taken === undefined ? null : takenProblem(taken, { key, owner: owners.get(taken) }, new Set())
-      const other = older ?? endpointProblem(service, rivals) ?? this.#readProblem(key, ours)
+      const other = older ?? endpointProblem({ ...service, key }, rivals) ?? this.#readProblem(key, ours)
       this.#report(key, fault ? failure(fault) : other)
     }
     if (first) throw first
