@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Cluster } from '../../test/ipam/cluster.ts'
 import { asks, dual, holds, ipv6, pinned, pool, ports, requireDual, service } from '../../test/ipam/objects.ts'
 import { parseIp } from '../lib/ip.ts'
@@ -102,12 +102,12 @@ test('Allocator: no hint changes the pool that a Service gets, or costs anyone a
       const [expected, actual] = [plain.ledger.leaseOf(next.key), hinted.ledger.leaseOf(next.key)]
 
       if (actual) assert.equal(actual.pool, expected?.pool)
-      const reported = [...network.gateways, ...network.nameServers, ...network.nodeAddresses, '192.0.2.3']
+      const reported = new Set([...network.gateways, ...network.nameServers, ...network.nodeAddresses, '192.0.2.3'])
       if (expected && !actual) {
         assert.equal(hinted.verdicts.get(next.key)?.refusal?.code, 'poolExhausted')
         assert.ok(
           expected.ips.some(
-            (address) => reported.includes(address) || answers.includes(address) || interfaces.includes(address),
+            (address) => reported.has(address) || answers.includes(address) || interfaces.includes(address),
           ),
         )
         seen.waiting++

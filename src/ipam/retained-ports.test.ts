@@ -2,7 +2,7 @@
 /** A tenant who shares an address must not be able to keep the deleted Service of another namespace from coming back to it. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Cluster } from '../../test/ipam/cluster.ts'
 import { asks, holds, pool, ports, service } from '../../test/ipam/objects.ts'
 import { Allocator, type Applicant } from './allocator.ts'

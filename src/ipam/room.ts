@@ -100,7 +100,7 @@ export class Room {
 
   #isReported(bits: bigint): boolean {
     const mark = this.#taken.get(bits)
-    return mark !== undefined && 'isReported' in mark && mark.isReported === true
+    return mark !== undefined && 'isReported' in mark && mark.isReported
   }
 
   /** Sets who else has the address; undefined: nobody. A Service that uses it keeps it. */
