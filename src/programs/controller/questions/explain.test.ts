@@ -270,12 +270,16 @@ for (const [kind, name, pools, announcer, isTold] of OUTSIDE) {
   })
 }
 
+const requestShared = (key: string) => ({
+  'metallb.io/loadBalancerIPs': '192.0.2.1',
+  'metallb.io/allow-shared-ip': key,
+})
+
 test("explain service: names the holder in another namespace, and does not propose that holder's sharing key", async () => {
-  const asks = (key: string) => ({ 'metallb.io/loadBalancerIPs': '192.0.2.1', 'metallb.io/allow-shared-ip': key })
   const spec = { type: 'LoadBalancer', ports: [{ port: 443 }] }
   const explainBeside = (namespace: string) => {
-    const holder = core('Service', 'a', { spec }, { namespace, annotations: asks('secret') })
-    const objects = [...OBJECTS.filter(({ kind }) => kind !== 'Service'), holder, service('b', asks('guess'))]
+    const holder = core('Service', 'a', { spec }, { namespace, annotations: requestShared('secret') })
+    const objects = [...OBJECTS.filter(({ kind }) => kind !== 'Service'), holder, service('b', requestShared('guess'))]
     return asked('service', 'shop/b', { objects })
   }
   const foreign = JSON.stringify(await explainBeside('bank'))
