@@ -3,8 +3,10 @@
  * Runs in a network namespace of its own: the second look of one of three speakers, whose questions the kernel answers at the
  * other end of a veth pair. The first round is played fast. Prints a LookCost.
  */
+import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { encodeArpProbe } from '../../src/l2/asker.ts'
 import { selectProbeSource } from '../../src/l2/probe-source.ts'
 import { type Clock, systemClock } from '../../src/lib/clock.ts'
 import { createLog } from '../../src/lib/log.ts'
@@ -16,17 +18,19 @@ import { SecondLook } from '../../src/programs/speaker/look/second-look.ts'
 import { Stations } from '../../src/programs/speaker/look/stations.ts'
 import { ip } from '../lab/wire-namespace.ts'
 import { forExtent } from './extent.ts'
+import { median } from './figure.ts'
 
-export type LookCost = Readonly<{ shareOfCore: number; perSecond: number }>
+export type LookCost = Readonly<{ shareOfCore: number; controlShareOfCore: number; perSecond: number }>
 
 const ADDRESSES = 667
+const OWN_ADDRESS = '198.18.255.1'
 const OWNER_MAC = '02:00:00:00:00:02'
 /** Five questions. The median counts, because V8 tidies up once after the fast round. */
 const WINDOW_MS = 3000
 const WINDOWS = forExtent({ test: 3, bench: 9, record: 21 })
 
 ip('link', 'add', 'eth0', 'type', 'veth', 'peer', 'owner', 'address', OWNER_MAC)
-ip('address', 'add', '198.18.255.1/16', 'dev', 'eth0')
+ip('address', 'add', `${OWN_ADDRESS}/16`, 'dev', 'eth0')
 for (const link of ['lo', 'eth0', 'owner']) ip('link', 'set', link, 'up')
 // Both ends share one kernel, which otherwise ignores a request from one of its own addresses.
 writeFileSync('/proc/sys/net/ipv4/conf/owner/accept_local', '1')
@@ -82,17 +86,38 @@ look.start()
 while (look.report().progress.seen < ADDRESSES) await sleep(100)
 time.isFast = false
 
-const askedBefore = asked
-const shares: number[] = []
-while (shares.length < WINDOWS) {
-  const before = process.cpuUsage()
-  await sleep(WINDOW_MS)
-  const { user, system } = process.cpuUsage(before)
-  shares.push((user + system) / 1000 / WINDOW_MS)
+/** Returns the median share of a core that this process uses in the next windows. */
+async function measureCpuShare(): Promise<number> {
+  const shares: number[] = []
+  while (shares.length < WINDOWS) {
+    const before = process.cpuUsage()
+    await sleep(WINDOW_MS)
+    const { user, system } = process.cpuUsage(before)
+    shares.push((user + system) / 1000 / WINDOW_MS)
+  }
+  return median(shares)
 }
-const shareOfCore = shares.toSorted((a, b) => a - b)[WINDOWS >> 1] ?? 1
-const cost: LookCost = { shareOfCore, perSecond: (1000 * (asked - askedBefore)) / (WINDOWS * WINDOW_MS) }
-console.log(JSON.stringify(cost))
+
+/** The least that any Node.js prober does: it wakes up, reads the last reply, and sends a prepared request. */
+async function measureControl(intervalMs: number): Promise<number> {
+  const link = links.list().find(({ name }) => name === 'eth0') ?? assert.fail('eth0 is gone')
+  const port = openAnswerPort('arp', link)
+  const request = encodeArpProbe(link, OWN_ADDRESS, { ip: '198.18.0.1', to: null })
+  const timer = setInterval(() => {
+    while (port.receive());
+    port.send(request)
+  }, intervalMs)
+  const share = await measureCpuShare()
+  clearInterval(timer)
+  port.close()
+  return share
+}
+
+const askedBefore = asked
+const shareOfCore = await measureCpuShare()
+const perSecond = (1000 * (asked - askedBefore)) / (WINDOWS * WINDOW_MS)
 look.stop()
 questions.close()
+const cost: LookCost = { shareOfCore, perSecond, controlShareOfCore: await measureControl(1000 / perSecond) }
+console.log(JSON.stringify(cost))
 real.close()

@@ -10,7 +10,7 @@ import type { LookCost } from './look-scene.ts'
 export async function bench(): Promise<Figure[]> {
   const [program, args] = inNamespace([process.execPath, join(import.meta.dirname, 'look-scene.ts')])
   const { stdout } = await promisify(execFile)(program, args, { timeout: 180_000 })
-  const { shareOfCore, perSecond }: LookCost = JSON.parse(stdout)
+  const { shareOfCore, controlShareOfCore, perSecond }: LookCost = JSON.parse(stdout)
   const note = `${perSecond.toFixed(1)} questions a second, the share of one of three speakers`
   return [
     {
@@ -19,6 +19,13 @@ export async function bench(): Promise<Figure[]> {
       unit: '% of a core',
       bound: 0.1,
       note,
+    },
+    {
+      name: 'second look: the same, against a timer that only sends a prepared request',
+      value: shareOfCore / controlShareOfCore,
+      unit: '',
+      bound: null,
+      note: `the timer takes ${(100 * controlShareOfCore).toFixed(3)} % of a core`,
     },
   ]
 }

@@ -34,7 +34,7 @@ const REPLY_TIMEOUT_MS = 900
 const BURST_REPLY_TIMEOUT_MS = 200
 /**
  * To wake the process costs more than a question. So the answers to a routine question are read when the next turn begins,
- * if there are few speakers. With fewer than three, turns are left out: this keeps the cost below 0.1 % of a core.
+ * if there are few speakers. With fewer than three, turns are left out: this keeps the cost near 0.1 % of a core.
  * Such a probe can miss a slow reply, which a later round then finds.
  */
 const ROUTINE_MS = 550
