@@ -119,3 +119,9 @@ test('an address that all clusters share is in a pool of ours, too', () => {
     /^cluster b names 192\.0\.2\.8, .* add it to fleet\.clusterNetworks\.b in the values/,
   )
 })
+
+for (const [address, what] of REFUSED.filter(([, network]) => !network.includes('our pool'))) {
+  test(`admit refuses ${address}, which is ${what}, even if spec.address names it`, () => {
+    assert.equal(counted(address, borders(), address).addresses, '')
+  })
+}

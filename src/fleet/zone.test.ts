@@ -128,3 +128,33 @@ for (const [name, wanted, expected] of CHANGES) {
     assert.deepEqual(changesOf(changed(FOUND, content), content), [], 'and then it is as wanted')
   })
 }
+
+test('contentOf keeps a wildcard in effect for the parents and children of another name below it', () => {
+  const names = [`*.${ZONE}`, `a.b.${ZONE}`].map((name, index) => {
+    return [name, recordsOf(name, { ttlSeconds: 10, targets: [target(`192.0.2.${index}`)] })] as const
+  })
+  const lines = shown(contentOf(ZONE, SETUP, known(...names)).sets).filter((line) => line.includes(' 10 A '))
+  assert.deepEqual(lines.toSorted(), [
+    '*.a.b.lb.example.com. 10 A 192.0.2.0',
+    '*.b.lb.example.com. 10 A 192.0.2.0',
+    '*.lb.example.com. 10 A 192.0.2.0',
+    'a.b.lb.example.com. 10 A 192.0.2.1',
+    'b.lb.example.com. 10 A 192.0.2.0',
+  ])
+})
+
+test('contentOf adds no wildcard that is longer than a DNS name may be, which would make PowerDNS reject the zone', () => {
+  const name = `${`${'x'.repeat(58)}.`.repeat(4)}xx.${ZONE}`
+  assert.equal(name.length, 253)
+  const { sets } = contentOf(ZONE, SETUP, { names: new Map([[name, []]]), isComplete: false })
+  assert.ok(sets.every((one) => one.name.length <= 254))
+})
+
+test('changed answers SERVFAIL for a name without a known address, unless the server has records for it', () => {
+  const content = contentOf(ZONE, SETUP, known([`shop.${ZONE}`, []]))
+  const forShop = (found: readonly RecordSet[]) =>
+    shown(changed(found, content)).filter((line) => line.startsWith('shop.'))
+  assert.match(forShop([]).join(), /^shop\S+ 10 LUA A "error\(/)
+  assert.deepEqual(forShop([set(`shop.${ZONE}.`, 'A', '192.0.2.1')]), [`shop.${ZONE}. 10 A 192.0.2.1`])
+  assert.deepEqual(changesOf(changed([], content), content), [])
+})

@@ -90,6 +90,9 @@ const ATTACKS: readonly Attempt[] = [
   ),
   ...['169.254.169.254', '::ffff:169.254.169.254', 'fe80::1', 'FE80::1', 'febf::1'].map((ip) => address(ip)),
   ...['0.0.0.0', '0.1.2.3', '::', '224.0.0.1', '255.255.255.255', 'ff02::1'].map((ip) => address(ip)),
+  ...['100.100.100.200', '168.63.129.16', '192.0.0.192', '240.0.0.1', '168.063.129.016'].map((ip) => address(ip)),
+  ...['fd00:ec2::254', 'FD00:0EC2:0:0:0:0:0:254', 'fd20:ce::0:254', 'fd20:ce::0.0.2.84'].map((ip) => address(ip)),
+  ...['64:ff9b::a9fe:a9fe', '2002:7f00:1::1', '2001:0:53aa:64c::80ff:fffe'].map((ip) => address(ip)),
   ['a hostname', 'controller', 'PATCH', STATUS, { status: { loadBalancer: { ingress: [{ hostname: 'a.b' }] } } }],
   address('192.0.2.7', 'fleet'),
   ...(['controller', 'fleet'] as const).flatMap((thief): Attempt[] => [
@@ -181,6 +184,14 @@ export function testStolenTokens(server: () => ApiServer): void {
       )
     })
   }
+
+  test('the guard lets the controller keep a forbidden address that a Service already has', async () => {
+    const status = { loadBalancer: { ingress: [{ ip: '240.0.0.1' }] } }
+    await server().client.patchStatus(service('victim'), status)
+    const ingress = [...status.loadBalancer.ingress, { ip: '2001:db8::7' }]
+    const answer = await attempt(['', 'controller', 'PATCH', STATUS, { status: { loadBalancer: { ingress } } }])
+    assert.ok(answer.status < 300, String(fieldAt(answer.body, 'message')))
+  })
 
   for (const work of WORK) {
     test(`the programs may do their work: ${work[0]}`, async () => {
