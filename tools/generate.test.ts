@@ -11,7 +11,8 @@ const ROOT = join(import.meta.dirname, '..')
 const TYPES = 'src/model/resources.generated.ts'
 const SCHEMAS = 'src/manifests/crd-schemas.generated.ts'
 const PAGE = 'docs/configuration.md'
-const GENERATED = [TYPES, SCHEMAS, PAGE, 'docs/dev/guides-tested.md']
+const PATTERN = 'deploy/helm/metallb/files/forbidden-addresses.generated.txt'
+const GENERATED = [TYPES, SCHEMAS, PAGE, 'docs/dev/guides-tested.md', PATTERN]
 
 function generate(root: string, ...options: string[]): { status: number | null; output: string } {
   const argv = [join(ROOT, 'tools/generate.ts'), '--root', root, ...options]

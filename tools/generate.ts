@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Generates from the CRDs of the chart what the code needs of them: TypeScript types, and the schemas as data. For users, it
- * generates the page about the configuration, and the one about tested guides.
+ * generates the page about the configuration, and the one about tested guides. For the chart, it generates the pattern of
+ * forbidden addresses.
  * `node tools/generate.ts` writes the files; `--check` writes nothing and exits 1 naming each file that is out of date.
  */
 import { readFileSync, writeFileSync } from 'node:fs'
@@ -9,6 +10,7 @@ import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { readCrds } from './crd.ts'
 import { emitConfiguration } from './emit-configuration.ts'
+import { emitForbiddenPattern } from './emit-forbidden-pattern.ts'
 import { emitGuides } from './emit-guides.ts'
 import { emitSchemas } from './emit-schemas.ts'
 import { emitTypes } from './emit-types.ts'
@@ -25,6 +27,7 @@ function generate(root: string): ReadonlyMap<string, string> {
     ['src/manifests/crd-schemas.generated.ts', emitSchemas(crds, BANNER)],
     ['docs/configuration.md', emitConfiguration(crds, readFileSync(join(root, 'docs/configuration.yaml'), 'utf8'))],
     ['docs/dev/guides-tested.md', emitGuides()],
+    ['deploy/helm/metallb/files/forbidden-addresses.generated.txt', `${emitForbiddenPattern()}\n`],
   ])
 }
 

@@ -31,7 +31,7 @@ export type Borders = Readonly<{
 type Named = NamedAddresses &
   Readonly<{
     cluster: string
-    /** Addresses that it has in common with our own Service. */
+    /** Addresses that it has in common with our own Service. They never come from a remote spec. */
     shared: readonly Ip[]
   }>
 
@@ -47,7 +47,9 @@ export function admit(
   const isIn = (ranges: readonly Range[], ip: Ip) =>
     ranges.some((one) => contains(one, ip) && around(ip).every(({ range }) => sizeOf(one) <= sizeOf(range)))
   const mayServe = (ip: Ip) => (allowed.length > 0 ? isIn(allowed, ip) : around(ip).length === 0)
-  const isAddress = (ip: Ip) => mayServe(ip) || shared.some((one) => sameIp(one, ip))
+  // A shared address is in one of our pools. Sharing excuses nothing else, such as a cluster IP or a metadata server.
+  const isShared = (ip: Ip) => shared.some((one) => sameIp(one, ip)) && around(ip).every(({ isPool }) => isPool)
+  const isAddress = (ip: Ip) => mayServe(ip) || isShared(ip)
   const isPlace = (place: string) => {
     const ip = ipOf(place)
     return ip !== undefined && (mayServe(ip) || isIn(probed, ip))

@@ -6,29 +6,12 @@ import { parseCidr, type Range, rangeOf } from '../lib/prefix.ts'
 import { listAt, textAt } from '../lib/unchecked.ts'
 import { parsePool } from '../model/parse-pool.ts'
 import { Report } from '../model/report.ts'
+import { FORBIDDEN_NETWORKS } from './forbidden-networks.ts'
 
 /** `what` continues a sentence: "192.0.2.1 is". */
-export type OwnNetwork = Readonly<{ range: Range; what: string }>
+export type OwnNetwork = Readonly<{ range: Range; what: string; isPool?: true }>
 
-/** By prefix (RFC 6890). IPv6 addresses that contain an IPv4 address may lead to any (RFC 4291, 6052, 3056, 4380). */
-const NEVER = Object.entries({
-  '0.0.0.0/8': 'reserved',
-  '127.0.0.0/8': 'a loopback address',
-  '169.254.0.0/16': 'link-local',
-  '192.0.0.0/24': 'reserved',
-  '224.0.0.0/4': 'a multicast address',
-  '240.0.0.0/4': 'reserved',
-  '::/8': 'reserved, as a loopback address is, or one that contains an IPv4 address',
-  '2001::/32': 'one that contains an IPv4 address',
-  '2002::/16': 'one that contains an IPv4 address',
-  'fe80::/10': 'link-local',
-  'ff00::/8': 'a multicast address',
-  // Where clouds give credentials to whoever asks, beside link-local addresses.
-  '100.100.100.200/32': 'a metadata server',
-  '168.63.129.16/32': 'a metadata server',
-  'fd00:ec2::254/128': 'a metadata server',
-  'fd20:ce::254/128': 'a metadata server',
-}).flatMap(([text, what]) => networkIn(text, what))
+const NEVER = Object.entries(FORBIDDEN_NETWORKS).flatMap(([text, what]) => networkIn(text, what))
 
 /** Those of these networks that contain the address, and the same for networks that nobody may name. */
 export function networksAround(ip: Ip, own: Iterable<OwnNetwork>): readonly OwnNetwork[] {
@@ -55,7 +38,7 @@ export function networksOf(object: KubeObject): readonly OwnNetwork[] {
     return listAt(spec, 'cidrs').flatMap((text) => networkIn(String(text), 'in our network of cluster IPs'))
   }
   const { pool } = parsePool(object, new Map(), new Report('').on(refOf(object)))
-  return pool.blocks.map(({ range }) => ({ range, what: `in our pool ${name}` }))
+  return pool.blocks.map(({ range }) => ({ range, what: `in our pool ${name}`, isPool: true }))
 }
 
 function alone({ family, bits }: Ip) {

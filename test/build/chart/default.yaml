@@ -373,13 +373,17 @@ spec:
         && part[1].all(key, key in part[2] || key in part[0]))
       message: metallb-ts never does this, so somebody else may have the token of this account (SECURITY.md)
       reason: Forbidden
-    # Nodes and Pods would send to this Service what is for themselves, or for a machine beside them.
+    # Nodes and Pods would send to this Service what is for themselves, or for a machine beside them. The pattern is
+    # generated from src/fleet/forbidden-networks.ts. A Service may keep an address that it already has.
     - expression: >-
         oldObject == null || request.kind.kind == 'AddressReservation' || variables.both[0].?status == variables.both[1].?status ||
         request.userInfo.username == 'system:serviceaccount:metallb-system:metallb-controller' &&
         variables.both[0].?status.?loadBalancer.?ingress.orValue([]).all(one, !has(one.hostname) &&
-        !one.ip.matches('(?i)^(0|:|127[.]|169[.]0*254[.]|2(2[4-9]|3[0-9]|55)[.]|fe[89ab].:|ff..:)'))
-      message: only the controller gives a Service addresses, and never a hostname or a loopback, link-local or multicast address
+        (variables.both[1].?status.?loadBalancer.?ingress.orValue([]).exists(old, has(old.ip) && old.ip == one.ip) ||
+        !one.ip.matches('[^0-9a-f.:]|(^|[.:])0[0-9a-f]|:.*[.]|^(0[.]|127[.]|169[.]254[.]|192[.]0[.]0[.]|2(2[456789]|3[0123456789])[.]|2(4[0123456789]|5[012345])[.]|(0|[123456789abcdef][0123456789abcdef]?)?:|2001:0?:|2002:|fe[89ab][0123456789abcdef]:|ff[0123456789abcdef][0123456789abcdef]:|100[.]100[.]100[.]200$|168[.]63[.]129[.]16$|fd00:ec2:|fd20:ce:(0?:)+254$)')))
+      message: >-
+        only the controller gives a Service addresses, and never a hostname or a loopback, link-local, multicast, reserved or
+        metadata server address; remove such addresses from the IPAddressPool (SECURITY.md)
       reason: Forbidden
     # Kubernetes would fill in a token of any account. By its labels, Helm would take a Secret for one of its releases, whose
     # values the next upgrade keeps, and the fleet controller for the credentials of one more cluster.

@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The only list of networks to which neither a remote cluster nor a stolen controller token may direct traffic. The fleet
+ * controller applies it to health checks, DNS and the balancer (named-addresses.ts). `make generate` turns it into the pattern
+ * of the chart's ValidatingAdmissionPolicy (tools/emit-forbidden-pattern.ts).
+ */
+
+/**
+ * Maps a CIDR (RFC 6890) to the end of the sentence "192.0.2.1 is". IPv6 addresses that embed an IPv4 address may lead to any
+ * IPv4 address: IPv4-mapped and NAT64 in ::/8 (RFC 4291, 6052), Teredo (RFC 4380) and 6to4 (RFC 3056).
+ */
+export const FORBIDDEN_NETWORKS: Readonly<Record<string, string>> = {
+  '0.0.0.0/8': 'reserved',
+  '127.0.0.0/8': 'a loopback address',
+  '169.254.0.0/16': 'link-local',
+  '192.0.0.0/24': 'reserved',
+  '224.0.0.0/4': 'a multicast address',
+  '240.0.0.0/4': 'reserved',
+  '::/8': 'reserved, as a loopback address is, or one that contains an IPv4 address',
+  '2001::/32': 'one that contains an IPv4 address',
+  '2002::/16': 'one that contains an IPv4 address',
+  'fe80::/10': 'link-local',
+  'ff00::/8': 'a multicast address',
+  // Where clouds give credentials to whoever asks, beside link-local addresses.
+  '100.100.100.200/32': 'a metadata server',
+  '168.63.129.16/32': 'a metadata server',
+  'fd00:ec2::/32': 'a metadata server',
+  'fd20:ce::254/128': 'a metadata server',
+}
