@@ -27,7 +27,7 @@ export function emitForbiddenPattern(): string {
 function matchNetwork({ family, first, prefixBits }: Cidr): string {
   const { width, groupBits, radix, separator } = NOTATIONS[family]
   let pattern = ''
-  for (let endBit = groupBits; endBit - groupBits < prefixBits; endBit += groupBits) {
+  for (let endBit: number = groupBits; endBit - groupBits < prefixBits; endBit += groupBits) {
     const lowest = Number(BigInt.asUintN(groupBits, first >> BigInt(width - endBit)))
     const count = 2 ** Math.max(endBit - prefixBits, 0)
     const texts = Array.from({ length: count }, (_, index) => (lowest + index).toString(radix))

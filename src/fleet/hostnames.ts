@@ -44,7 +44,7 @@ function byAge([key, a]: Entry, [otherKey, b]: Entry): number {
 }
 
 /** The closest zone that contains the name. */
-function zoneOf(hostname: string, zones: readonly string[]): string | undefined {
+export function zoneOf(hostname: string, zones: readonly string[]): string | undefined {
   const around = zones.filter((zone) => hostname === zone || hostname.endsWith(`.${zone}`))
   return around.toSorted((a, b) => b.length - a.length)[0]
 }

@@ -32,11 +32,14 @@ test('CoreDNS asks the server of its own cluster first', () => {
 
 test('a cluster that has joined adds one address of each family, and changes nothing that the flags say', () => {
   const told = { b: '192.0.2.66', c: '203.0.113.53,2001:db8:c::53', d: '192.0.2.1,192.0.2.2,::1', e: '', f: "'x" }
-  assert.deepEqual(withJoined(SETUP.nameServers, new Map(Object.entries(told))), [
-    ...SETUP.nameServers,
-    { cluster: 'c', ips: ips('203.0.113.53', '2001:db8:c::53') },
-    { cluster: 'd', ips: ips('192.0.2.1') },
-  ])
+  assert.deepEqual(
+    withJoined(SETUP.nameServers, new Map(Object.entries(told)), () => true),
+    [
+      ...SETUP.nameServers,
+      { cluster: 'c', ips: ips('203.0.113.53', '2001:db8:c::53') },
+      { cluster: 'd', ips: ips('192.0.2.1') },
+    ],
+  )
 })
 
 test('a name of a cluster that no machine may have', () => {

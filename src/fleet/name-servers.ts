@@ -24,13 +24,20 @@ const LONGEST_LABEL = 63
 
 /**
  * The name servers of the flags, and then those of other clusters that have joined since. `told` has, by cluster, addresses with
- * commas between them. The cluster itself has named them, so only the first of each family counts.
+ * commas between them. The cluster itself has named them, so only the first of each family counts, and only if
+ * `isAllowed` accepts it for that cluster.
  */
-export function withJoined(known: readonly NameServer[], told: ReadonlyMap<string, string>): readonly NameServer[] {
+export function withJoined(
+  known: readonly NameServer[],
+  told: ReadonlyMap<string, string>,
+  isAllowed: (cluster: string, ip: Ip) => boolean,
+): readonly NameServer[] {
   const joined = [...told].flatMap(([cluster, text]) => {
+    if (known.some((server) => server.cluster === cluster)) return []
     const all = text.split(',', RECORD_TYPES.length).flatMap((one) => parseIp(one) ?? [])
     const ips = RECORD_TYPES.flatMap(([family]) => all.find((ip) => ip.family === family) ?? [])
-    return ips.length === 0 || known.some((server) => server.cluster === cluster) ? [] : { cluster, ips }
+    const allowed = ips.filter((ip) => isAllowed(cluster, ip))
+    return allowed.length === 0 ? [] : { cluster, ips: allowed }
   })
   return [...known, ...joined]
 }

@@ -53,6 +53,8 @@ export type FleetOutcome = Readonly<{
   choices: readonly Choice[]
   /** Where names and balancers send clients. */
   targets: readonly Target[]
+  /** Our cluster serves nobody and does not know who does, so `targets` are a guess. The members' DNS servers know better. */
+  isUninformed: boolean
   /** By cluster: what it says, and what we say. */
   reports: ReadonlyMap<string, ClusterReport>
 }>
@@ -79,7 +81,7 @@ export function conclude(scene: FleetSituation): FleetOutcome {
   const decision = isMember
     ? decide({ ...view, unconfirmed: reportsIn(scene.unconfirmed, scene), before, nowMs })
     : null
-  const choices = decision?.choices ?? choicesOf({ ...view, lastWords: new Map() })
+  const choices = decision?.choices ?? followMembers(choicesOf({ ...view, lastWords: new Map() }), said)
   const { route, targets, serving } = service.isStrict ? byLeases(scene, choices) : byRanks(scene, choices, decision)
   const found = [ownProblem(service, own), scene.leases?.problem, sharedProblem(self, service, addresses)]
   const problem = isMember && worstIn(found.filter((one) => one !== null && one !== undefined))
@@ -111,8 +113,41 @@ export function conclude(scene: FleetSituation): FleetOutcome {
     warnings: warningsOf(scene),
     choices,
     targets,
+    isUninformed: isUninformed(scene, choices, targets),
     reports,
   }
+}
+
+/**
+ * A cluster that is no member remembers neither ranks nor drains. Of a member that it cannot read, it therefore believes what the
+ * readable members report in `status.traffic`: that it serves, or that it does not.
+ */
+function followMembers(choices: readonly Choice[], said: FleetSituation['said']): readonly Choice[] {
+  const serving = listReportedServing(said)
+  return choices.map((choice) => {
+    if (said.has(choice.name) || choice.flaw !== null) return choice
+    return serving.has(choice.name) ? { ...choice, rank: 0 } : { ...choice, flaw: 'unknown', rank: null }
+  })
+}
+
+function listReportedServing(said: FleetSituation['said']): ReadonlySet<string> {
+  return new Set(said.values().flatMap(({ serving }) => serving))
+}
+
+/** With a shared address the routers decide, and with `strict` the Leases do, so in both cases there is nothing to guess. */
+function isUninformed(
+  { service, self, said }: FleetSituation,
+  choices: readonly Choice[],
+  targets: readonly Target[],
+): boolean {
+  if (service.address || service.isStrict) return false
+  const chosen = targets.filter(({ isServing }) => isServing)
+  const own = choices.find(({ name }) => name === self)
+  if (own)
+    return own.flaw === 'withoutEndpoints' && said.size === 0 && service.policy === 'failover' && chosen.length > 1
+  // The address of the serving member may be unknown here, or refused. The standby must not take its place.
+  const serving = listReportedServing(said)
+  return said.size === 0 || (serving.size > 0 && !chosen.some(({ cluster }) => serving.has(cluster)))
 }
 
 /** With one address for all, routers decide who serves. Otherwise names and balancers do. */

@@ -101,7 +101,7 @@ test('names: while a cluster cannot be read, no name is denied that it may have'
   const doubts = sets.filter(({ contents: [first = ''] }) => first.includes('cannot be read'))
   assert.deepEqual(
     doubts.map(({ name }) => name),
-    ['*.lb.example.com.', '*.a.b.lb.example.com.', '*.b.lb.example.com.'],
+    ['*.lb.example.com.', '*.b.lb.example.com.', '*.a.b.lb.example.com.'],
   )
 })
 

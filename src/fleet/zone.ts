@@ -22,42 +22,93 @@ export type ZoneContent = Readonly<{
   sets: readonly RecordSet[]
   /** Names whose targets are not known, with a dot at the end: what the server has for them stays. */
   kept: ReadonlySet<string>
+  /** SERVFAIL for kept names. Each is written only if the server has no records for its name. */
+  placeholders?: readonly RecordSet[]
 }>
 
 /** For how long a resolver remembers that a name does not exist, in seconds: so soon a new one is found. */
 const ABSENT_TTL_SECONDS = 10
 
-/**
- * `names` are those of this zone, without a dot at the end, with their records. `isComplete`: no other cluster can have names
- * that are not among them.
- */
-export function contentOf(
-  zone: string,
-  setup: DnsSetup,
-  { names, isComplete }: Readonly<{ names: ReadonlyMap<string, readonly RecordSet[]>; isComplete: boolean }>,
-): ZoneContent {
-  const unknown = [...names].flatMap(([name, records]) => (records.length === 0 ? `${name}.` : []))
+/** RFC 1035, section 2.3.4, without the dot at the end. */
+const MAX_NAME_LENGTH = 253
+
+type ZoneInput = Readonly<{
+  /** The hostnames of this zone, without a dot at the end, with their records. No records: no address is known. */
+  names: ReadonlyMap<string, readonly RecordSet[]>
+  /** Those of `names` that get SERVFAIL, so that resolvers ask another server. */
+  failing?: ReadonlySet<string>
+  /** No other cluster can have hostnames that are not among `names`. Otherwise unknown names get SERVFAIL. */
+  isComplete: boolean
+}>
+
+/** Returns what the server should have in a zone. */
+export function contentOf(zone: string, setup: DnsSetup, input: ZoneInput): ZoneContent {
+  const [names, failing] = [new Map(input.names), new Set(input.failing)]
+  if (!input.isComplete && !names.has(`*.${zone}`)) {
+    names.set(`*.${zone}`, [])
+    failing.add(`*.${zone}`)
+  }
+  const sets = [...nameServerSets(zone, setup)]
+  const origins = expandWildcards(zone, names)
+  for (const server of setup.nameServers) origins.delete(hostOf(server, zone))
+  // A resolver with QNAME minimisation (RFC 9156) asks for the parents of a name first, and may give up at a SERVFAIL.
+  let parents: ReadonlySet<string> | undefined
+  const isParentOfAnswer = (name: string) => {
+    parents ??= new Set([...names.keys()].flatMap((one) => (failing.has(one) ? [] : listAncestors(one, zone))))
+    return parents.has(name)
+  }
+  const [kept, placeholders] = [new Set<string>(), new Array<RecordSet>()]
+  for (const [name, origin] of origins) {
+    const records = names.get(origin) ?? []
+    if (failing.has(origin) && !isParentOfAnswer(name)) sets.push(buildServfailSet(name))
+    else if (records.length > 0) sets.push(...(name === origin ? records : renameSets(records, name)))
+    else if (!failing.has(origin)) {
+      kept.add(`${name}.`)
+      if (name !== zone && !isParentOfAnswer(name)) placeholders.push(buildServfailSet(name))
+    }
+  }
   // A GlobalService may have the name of the zone itself, with programs beside that of the name servers.
-  const doubts = isComplete ? [] : doubtSets(zone, [...names.keys()])
-  const sets = Map.groupBy([...nameServerSets(zone, setup), ...[...names.values()].flat(), ...doubts], keyOf)
-  return { sets: [...sets.values()].flatMap(united), kept: new Set(unknown) }
+  return { sets: [...Map.groupBy(sets, keyOf).values()].flatMap(united), kept, placeholders }
+}
+
+/** Returns the ancestors of a name up to and including its zone, the closest first. */
+export function listAncestors(name: string, zone: string): readonly string[] {
+  const ancestors: string[] = []
+  for (let at = name; at.length > zone.length; ancestors.push(at)) at = at.slice(at.indexOf('.') + 1)
+  return ancestors
+}
+
+/**
+ * Maps each owner name that the zone needs to the hostname whose records it gets. A DNS wildcard only answers below the closest
+ * name that exists (RFC 4592, section 3.3.1), so adding `a.b.zone` would end the answers of `*.zone` for `b.zone`, `c.b.zone` and
+ * `c.a.b.zone`. The wildcard is therefore repeated at each of these levels, and adding a hostname never takes an answer away.
+ */
+function expandWildcards(zone: string, names: ReadonlyMap<string, unknown>): Map<string, string> {
+  const origins = new Map(names.keys().map((name) => [name, name]))
+  if (!names.keys().some((name) => name.startsWith('*.'))) return origins
+  for (const hostname of names.keys()) {
+    let wildcard: string | undefined
+    for (const name of [hostname, ...listAncestors(hostname, zone)].toReversed()) {
+      if (name.startsWith('*.')) break
+      if (wildcard && !names.has(name)) origins.set(name, wildcard)
+      const below = `*.${name}`
+      if (names.has(below)) wildcard = below
+      else if (wildcard && below.length <= MAX_NAME_LENGTH) origins.set(below, wildcard)
+    }
+  }
+  return origins
+}
+
+function renameSets(sets: readonly RecordSet[], name: string): readonly RecordSet[] {
+  return sets.map((set) => ({ ...set, name: `${name}.` }))
 }
 
 /** An error, after which resolvers ask another name server. PowerDNS logs its text. */
-const DOUBT = `"error('not known here, and a cluster cannot be read that may have this name')"`
+const DOUBT = `"error('not known here, or a cluster cannot be read that may serve this name')"`
 
-/**
- * The server never denies a name that it may not know. A wildcard only answers below the closest name that exists (RFC 4592,
- * section 3.3.1), so each name has one, and all that are between them.
- */
-function doubtSets(zone: string, names: readonly string[]): readonly RecordSet[] {
-  const [taken, parents] = [new Set(names), new Set([zone])]
-  for (const name of names) {
-    for (let at = name.replace('*.', ''); at.length > zone.length; at = at.slice(at.indexOf('.') + 1)) parents.add(at)
-  }
-  const free = [...parents].filter((parent) => !taken.has(`*.${parent}`))
+function buildServfailSet(name: string): RecordSet {
   const contents = RECORD_TYPES.map(([, type]) => `${type} ${DOUBT}`)
-  return free.map((parent) => ({ name: `*.${parent}.`, type: 'LUA', ttlSeconds: ABSENT_TTL_SECONDS, contents }))
+  return { name: `${name}.`, type: 'LUA', ttlSeconds: ABSENT_TTL_SECONDS, contents }
 }
 
 function united([first, ...others]: readonly RecordSet[]): readonly RecordSet[] {
@@ -146,12 +197,23 @@ export function changesOf(found: readonly RecordSet[], wanted: ZoneContent): rea
   return [
     ...gone.map((set) => ({ ...set, contents: [] })),
     ...wanted.sets.filter((set) => !isAlike(before.get(keyOf(set)), set)),
+    ...findMissingPlaceholders(found, wanted),
   ]
 }
 
 /** What a server that had `found` has after these changes. */
 export function changed(found: readonly RecordSet[], wanted: ZoneContent): readonly RecordSet[] {
-  return [...wanted.sets, ...othersIn(found, wanted).filter((set) => isKept(set, wanted))]
+  const staying = othersIn(found, wanted).filter((set) => isKept(set, wanted))
+  return [...wanted.sets, ...staying, ...findMissingPlaceholders(found, wanted)]
+}
+
+function findMissingPlaceholders(
+  found: readonly RecordSet[],
+  { placeholders = [] }: ZoneContent,
+): readonly RecordSet[] {
+  if (placeholders.length === 0) return []
+  const present = new Set(found.map(({ name }) => name))
+  return placeholders.filter(({ name }) => !present.has(name))
 }
 
 function othersIn(found: readonly RecordSet[], { sets }: ZoneContent): readonly RecordSet[] {
@@ -159,8 +221,11 @@ function othersIn(found: readonly RecordSet[], { sets }: ZoneContent): readonly 
   return found.filter((set) => !wanted.has(keyOf(set)))
 }
 
-function isKept({ name, type }: RecordSet, { kept }: ZoneContent): boolean {
-  return type === 'SOA' || kept.has(name)
+function isKept({ name, type, contents }: RecordSet, { kept, placeholders }: ZoneContent): boolean {
+  if (!kept.has(name)) return type === 'SOA'
+  // An earlier SERVFAIL must go when the name becomes the parent of another one.
+  const isServfail = contents.every((content) => content.endsWith(DOUBT))
+  return !isServfail || (placeholders ?? []).some((one) => one.name === name)
 }
 
 function isAlike(old: RecordSet | undefined, set: RecordSet): boolean {

@@ -35,7 +35,7 @@ export async function bench(): Promise<readonly Figure[]> {
     resolver: '127.0.0.1:1',
     clock,
     hasExternalDns: false,
-    isRead: () => true,
+    isEveryClusterRead: () => true,
     random: Math.random,
     log: createLog('none'),
     onChange: () => {},

@@ -155,6 +155,23 @@ test('a wildcard, and the name of the zone itself', async () => {
   publisher.take('default/other', null)
 })
 
+function buildRemote(...names: readonly string[]) {
+  return { hostnames: names.map((one) => `${one}.${ZONE}`), isComplete: true }
+}
+
+test('a hostname that only a remote cluster has gets an address or SERVFAIL, also below a wildcard', async () => {
+  publisher.takeRemote('default/known', buildRemote('*.apps', 'a.b.apps'), decided(SHOP, 'b', 'c'))
+  publisher.takeRemote('default/unknown', buildRemote('lost'), null)
+  await until(
+    async () => (await status(`lost.${ZONE}`)) === 'SERVFAIL' || undefined,
+    () => 'a remote hostname is denied',
+  )
+  for (const name of ['a.b.apps', 'b.apps', 'c.b.apps', 'c.a.b.apps']) {
+    assert.match((await dig({ at: RESOLVER, name: `${name}.${ZONE}` })).join(), / IN A 192\.0\.2\.10$/, name)
+  }
+  for (const key of ['default/known', 'default/unknown']) publisher.takeRemote(key, buildRemote(), null)
+})
+
 test('a zone of more than the 2 MB that PowerDNS usually takes in one request', async () => {
   const contents = [Array.from({ length: 8 }, () => `"${'x'.repeat(250)}"`).join(' ')]
   const sets = Array.from({ length: 1200 }, (_, index) => {

@@ -183,7 +183,7 @@ auth-zone:
       resolver: `${RESOLVER}:53`,
       clock,
       hasExternalDns: false,
-      isRead: (cluster) => !this.unread.has(cluster),
+      isEveryClusterRead: () => this.unread.size === 0,
       random: Math.random,
       log: createLog('none'),
       onChange: (key) => this.#changes.push(key),

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { Clock } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
-import type { OtherClusters } from './others/other-clusters.ts'
+import type { RemoteClusters } from './others/other-clusters.ts'
 
 /** Since when a cluster can be read, or not. `problem` is '' if it can. */
 type ClusterState = Readonly<{ isReached: boolean; sinceMs: number; problem: string; code: string }>
@@ -23,7 +23,7 @@ export class ClusterStates {
   }
 
   /** Looks at all clusters. */
-  compare(others: OtherClusters): void {
+  compare(others: RemoteClusters): void {
     const { names } = others
     for (const name of this.#states.keys()) if (!names.includes(name)) this.#states.delete(name)
     for (const name of names) {

@@ -7,6 +7,7 @@ import type { GlobalService } from '../../fleet/global-service.ts'
 import type { Borders } from '../../fleet/named-addresses.ts'
 import { conclude, type FleetOutcome, type FleetSituation } from '../../fleet/outcome.ts'
 import { parseGlobalService } from '../../fleet/parse-global-service.ts'
+import { chooseRemoteCopy, collectRemoteHostnames, restrictRemoteSpec } from '../../fleet/remote-spec.ts'
 import { reportOf } from '../../fleet/report.ts'
 import { type Seen, type Sight, seenNow, unseen } from '../../fleet/sighting.ts'
 import { wishOf } from '../../fleet/strict.ts'
@@ -18,8 +19,8 @@ import type { Problem } from '../../lib/problem.ts'
 import { FLEET_ADDRESS, fleetRouteOf, isDrainedBy } from '../../model/fleet.ts'
 import type { ClusterStates } from './cluster-states.ts'
 import { DeadEnds } from './dead-ends.ts'
-import { hear } from './others/hear.ts'
-import type { OtherClusters } from './others/other-clusters.ts'
+import { hear, listRemoteCopies } from './others/hear.ts'
+import type { RemoteClusters } from './others/other-clusters.ts'
 import type { OwnCluster } from './own-cluster.ts'
 import type { PoolWatch } from './pool-watch.ts'
 import type { ProbedMember, Prober } from './probing/prober.ts'
@@ -31,7 +32,7 @@ export type FleetOptions = Readonly<{
   /** Name of our own cluster. */
   self: string
   own: OwnCluster
-  others: OtherClusters
+  others: RemoteClusters
   /** Which addresses the others may name. */
   borders: Borders
   states: ClusterStates
@@ -150,13 +151,22 @@ export class Fleet {
     const dirty = this.#dirty
     this.#dirty = new Set()
     let isProbingChanged = false
-    for (const key of dirty.difference(own.unread)) {
-      // Clients of a name may ask any DNS server, also that of a cluster without the GlobalService.
-      const object = own.globalServices.get(key) ?? others.named(key)
-      isProbingChanged = (object ? this.#decide(key, object) : this.#forget(key)) || isProbingChanged
-    }
+    for (const key of dirty) isProbingChanged = this.#reconcile(key) || isProbingChanged
     for (const publisher of this.#options.publishers) publisher.settled?.()
     if (isProbingChanged) prober.set(this.#allProbed())
+  }
+
+  /** Returns whether other members are to be probed. */
+  #reconcile(key: string): boolean {
+    const { own, others, publishers } = this.#options
+    const copies = listRemoteCopies(others, key)
+    // Clients of a name may ask any DNS server, also that of a cluster without the GlobalService.
+    const object = own.globalServices.get(key) ?? chooseRemoteCopy(copies)
+    const isProbingChanged = !own.unread.has(key) && (object ? this.#decide(key, object) : this.#forget(key))
+    const entry = this.#entries.get(key)
+    const remote = collectRemoteHostnames(copies, entry?.isOurs ? entry.fingerprints : null)
+    for (const publisher of publishers) publisher.takeRemote?.(key, remote, entry?.outcome ?? null)
+    return isProbingChanged
   }
 
   /** Returns whether other members are to be probed. */
@@ -173,6 +183,7 @@ export class Fleet {
     const { results, own, leads } = this.#options
     const { entry, problems } = this.#read(key, object)
     if (!entry) {
+      this.#entries.delete(key)
       this.#options.strict.forget(key)
       this.#publish(key, null)
       if (own.globalServices.has(key)) results.refuse(key, object, problems)
@@ -184,7 +195,7 @@ export class Fleet {
     entry.outcome = outcome
     entry.seen = scene.sightings
     entry.addresses = scene.addresses
-    this.#publish(key, outcome)
+    this.#publish(key, entry.isOurs ? outcome : null)
     const { publishers, prober, self } = this.#options
     if (!entry.isOurs) {
       results.release(key, own.service(key))
@@ -214,10 +225,11 @@ export class Fleet {
 
   /** While the object has an error, its last valid version counts. */
   #read(key: string, object: KubeObject): Readonly<{ entry: Entry | null; problems: readonly Problem[] }> {
-    const isOurs = this.#options.own.globalServices.has(key)
+    const { self, own, others } = this.#options
+    const isOurs = own.globalServices.has(key)
     const before = this.#entries.get(key)
     const known = before?.isOurs === isOurs ? before : null
-    const fingerprint = fingerprintOf(object['spec'])
+    const fingerprint = fingerprintOf(isOurs ? object['spec'] : [object['spec'], others.names])
     if (known?.fingerprint === fingerprint) return { entry: known, problems: known.problems }
     const read = parseGlobalService(object)
     const fingerprints = fingerprintsOf(object)
@@ -234,9 +246,8 @@ export class Fleet {
       ...known,
       fingerprint,
       fingerprints,
-      // Our own ones have a name first.
       isOurs,
-      service: isOurs ? read.service : { ...read.service, createdMs: Number.MAX_SAFE_INTEGER },
+      service: isOurs ? read.service : restrictRemoteSpec(read.service, self, others.names),
       problems: [],
     }
     this.#entries.set(key, entry)
@@ -248,7 +259,7 @@ export class Fleet {
     const { service, fingerprints, outcome } = entry
     const members = service.clusters ?? [self, ...others.names].toSorted()
     const strangers = members.filter((name) => name !== self)
-    const { member, endpoints } = own.member(key, service)
+    const { member, endpoints } = entry.isOurs ? own.member(key, service) : { member: null, endpoints: 0 }
     const shared = [...(service.address ? [service.address] : []), ...(member?.ips ?? [])]
     const asked = { key, fingerprints, shared, addresses: entry.addresses }
     const { places, addresses, ...heard } = hear(this.#options, asked, strangers)

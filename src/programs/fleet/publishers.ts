@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import { type DnsSetup, withJoined } from '../../fleet/name-servers.ts'
+import { admit, type Borders } from '../../fleet/named-addresses.ts'
 import type { FleetOutcome } from '../../fleet/outcome.ts'
 import type { ServiceProblem } from '../../fleet/service-problems.ts'
 import type { KubeApi } from '../../kube/api.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { Fault } from '../../lib/fault.ts'
-import { formatIp } from '../../lib/ip.ts'
+import { formatIp, type Ip } from '../../lib/ip.ts'
 import type { Log } from '../../lib/log.ts'
 import type { FleetFlags } from '../flags/daemon-flags.ts'
 import { Balancer } from './balancer/balancer.ts'
@@ -21,7 +22,9 @@ export type PublishersOptions = Readonly<{
   self: string
   api: KubeApi
   own: OwnCluster
-  others: Pick<OtherClusters, 'get' | 'nameServers'>
+  others: Pick<OtherClusters, 'get' | 'names'>
+  /** Null: this cluster has no DNS server. */
+  dns: DnsSetup | null
   /** Whether this replica holds the Lease. */
   leads(): boolean
   /** The Pods of PowerDNS or HAProxy; null: another replica fills them, or they are not known yet. */
@@ -49,15 +52,17 @@ function openBalancer(flags: FleetFlags, { podsOf, clock, log, onChange }: Publi
 }
 
 function openNames(flags: FleetFlags, common: PublishersOptions): readonly Publisher[] {
-  const setup = dnsSetupOf(flags, common.others)
+  const setup = common.dns
   if (!setup) return flags['external-dns'] ? [] : [new NoDnsServer()]
   const place = flags['dns-resolver']
   const resolver = place && (place.address.family === 'ipv6' ? `[${formatIp(place.address)}]` : formatIp(place.address))
+  const isRead = (cluster: string) => cluster === common.self || common.others.get(cluster)?.isFullyRead === true
   const names = new NamesPublisher({
     ...common,
     setup,
     servers: { pods: () => common.podsOf('dns'), keyDirectory: flags['control-keys'] },
-    isRead: (cluster) => cluster === common.self || common.others.get(cluster)?.isAlive === true,
+    isEveryClusterRead: () =>
+      [...common.others.names, ...setup.nameServers.map(({ cluster }) => cluster)].every(isRead),
     resolver: place && `${resolver}:${place.port}`,
     hasExternalDns: flags['external-dns'],
     random: Math.random,
@@ -66,7 +71,10 @@ function openNames(flags: FleetFlags, common: PublishersOptions): readonly Publi
 }
 
 /** Null: this cluster has no DNS server. The name servers follow the clusters that join and leave. */
-export function dnsSetupOf(flags: FleetFlags, others: Pick<OtherClusters, 'nameServers'>): DnsSetup | null {
+export function dnsSetupOf(
+  flags: Pick<FleetFlags, 'dns-zones' | 'dns-name-servers'>,
+  { others, borders, log }: Readonly<{ others: Pick<OtherClusters, 'nameServers'>; borders: Borders; log: Log }>,
+): DnsSetup | null {
   const zones = flags['dns-zones']
   if (zones.length === 0) return null
   const byCluster = Map.groupBy(flags['dns-name-servers'], ({ name }) => name)
@@ -75,10 +83,22 @@ export function dnsSetupOf(flags: FleetFlags, others: Pick<OtherClusters, 'nameS
     throw new Fault({ code: 'badFlag' }, message)
   }
   const known = [...byCluster].map(([cluster, found]) => ({ cluster, ips: found.map(({ value }) => value) }))
+  const logged = new Set<string>()
+  const isAllowed = (cluster: string, ip: Ip) => {
+    const { refused } = admit({ cluster, addresses: [ip], places: [], shared: [] }, borders)
+    if (refused && !logged.has(refused.message)) {
+      logged.add(refused.message)
+      log.warn(`a DNS server is left out of our zones: ${refused.message}`, {
+        code: refused.code,
+        details: { cluster },
+      })
+    }
+    return refused === null
+  }
   return {
     zones,
     get nameServers() {
-      return withJoined(known, others.nameServers)
+      return withJoined(known, others.nameServers, isAllowed)
     },
   }
 }

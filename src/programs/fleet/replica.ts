@@ -69,7 +69,6 @@ export function openReplica(flags: FleetFlags, around: Around): Startable & Read
     leads,
     leader: () => replica.leader,
     witnessAddress: flags.witness ? formatIp(flags.witness.address) : '',
-    dns: dnsSetupOf(flags, others),
   }
   registerFleetMetrics(metrics, sources)
 
@@ -142,16 +141,17 @@ function openParts(flags: FleetFlags, place: Common) {
     onChange,
   })
   const results = new Results({ ...common, issuer: strict.issuer, onDue: onChange })
-  const publishers = openPublishers(flags, { ...common, own, others, onChange })
   const { 'cluster-networks': services, 'cluster-node-networks': nodes } = flags
   const borders = { services, nodes, around: (ip: Ip) => own.around(ip) }
+  const dns = dnsSetupOf(flags, { others, borders, log })
+  const publishers = openPublishers(flags, { ...common, own, others, dns, onChange })
   const parts = { own, others, borders, states, pools, prober, witness, strict, results, publishers }
   const fleet: Fleet = new Fleet({ ...common, ...parts })
   const close = () => {
     fleet.stop()
     for (const part of [own, others, prober, witness, strict, leaseServers, ...publishers]) part?.close()
   }
-  return { own, others, leaseServers, states, pools, witness, publishers, fleet, close }
+  return { own, others, leaseServers, states, pools, witness, publishers, dns, fleet, close }
 }
 
 function openWitness({ witness }: FleetFlags, clock: Clock, onChange: (service: null) => void): Witness | null {

@@ -38,6 +38,7 @@ function outcomeOf(self: string): FleetOutcome {
     members: ['a', 'b'],
     memory: null,
     isServed: true,
+    isUninformed: false,
     warnings: [],
     hasService: true,
     route: { announces: true, rank: 0 },

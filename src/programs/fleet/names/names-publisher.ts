@@ -2,18 +2,13 @@
 /** Fills the Pods of the DNS server with the names of all GlobalServices. */
 import { Resolver } from 'node:dns/promises'
 import { isDeepStrictEqual } from 'node:util'
-import { type HostnameClaim, type Hostnames, shareHostnames } from '../../../fleet/hostnames.ts'
+import type { Hostnames } from '../../../fleet/hostnames.ts'
 import { type DnsSetup, delegationOf, hostOf } from '../../../fleet/name-servers.ts'
 import type { FleetOutcome } from '../../../fleet/outcome.ts'
+import type { RemoteHostnames } from '../../../fleet/remote-spec.ts'
 import type { ServiceCode, ServiceProblem } from '../../../fleet/service-problems.ts'
-import {
-  contentOf,
-  type NamedTargets,
-  type RecordSet,
-  recordsOf,
-  startOf,
-  type ZoneContent,
-} from '../../../fleet/zone.ts'
+import { startOf, type ZoneContent } from '../../../fleet/zone.ts'
+import { ZoneBuilder } from '../../../fleet/zone-builder.ts'
 import type { Clock, Timer } from '../../../lib/clock.ts'
 import type { Log } from '../../../lib/log.ts'
 import { supervise } from '../../../lib/supervise.ts'
@@ -28,8 +23,8 @@ type NamesPublisherOptions = Readonly<{
   servers: Servers
   /** Who is asked for the delegation: `address:port`; null: the resolver of this machine. */
   resolver: string | null
-  /** Whether all that this cluster has is known. */
-  isRead(cluster: string): boolean
+  /** Whether the GlobalServices of all other clusters are known. */
+  isEveryClusterRead(): boolean
   /** ExternalDNS writes the names, too, so those in other zones are answered by somebody else. */
   hasExternalDns: boolean
   clock: Clock
@@ -39,19 +34,14 @@ type NamesPublisherOptions = Readonly<{
   onChange(service: string): void
 }>
 
-type Named = HostnameClaim & NamedTargets
-
 export class NamesPublisher implements Publisher {
   readonly #options: NamesPublisherOptions
   readonly #writers: Fillers<ZoneWriter>
   /** By zone. Empty until the GlobalServices are known: a server keeps what it has, and a new one refuses questions. */
   readonly #contents = new Map<string, ZoneContent>()
   readonly #delegations: DelegationWatch
-  /** GlobalServices with names, by `namespace/name`. */
-  readonly #named = new Map<string, Named>()
-  /** Of each GlobalService, by hostname. They are made once, because a change makes the whole zone again. */
-  readonly #records = new Map<string, ReadonlyMap<string, readonly RecordSet[]>>()
-  #hostnames: Hostnames
+  readonly #builder = new ZoneBuilder()
+  #hostnames: Hostnames = { owners: new Map(), problems: new Map() }
   #isTurning = false
   /** The GlobalServices are known. */
   #isTold = false
@@ -62,7 +52,6 @@ export class NamesPublisher implements Publisher {
   constructor(options: NamesPublisherOptions) {
     const { setup, servers, clock, resolver } = options
     this.#options = options
-    this.#hostnames = this.#share()
     this.#writers = new Fillers({
       servers,
       open: (port) => this.#openWriter(port),
@@ -81,26 +70,22 @@ export class NamesPublisher implements Publisher {
 
   /** Takes the first GlobalServices in one turn of the loop, or names of the others would be removed meanwhile. */
   take(key: string, outcome: FleetOutcome | null): void {
-    const named = outcome && outcome.service.hostnames.length > 0 ? namedIn(outcome) : undefined
-    if (isDeepStrictEqual(this.#named.get(key), named) && this.#isTold) return
-    this.#named.delete(key)
-    this.#records.delete(key)
-    if (named) {
-      this.#named.set(key, named)
-      this.#records.set(key, new Map(named.hostnames.map((name) => [name, recordsOf(name, named)])))
-    }
-    this.#schedule()
+    if (this.#builder.setOwn(key, outcome) || !this.#isTold) this.#schedule()
+  }
+
+  takeRemote(key: string, remote: RemoteHostnames, outcome: FleetOutcome | null): void {
+    if (this.#builder.setRemote(key, remote, outcome)) this.#schedule()
   }
 
   settled(): void {
     const hasServers = isDeepStrictEqual(this.#nameServers, this.#options.setup.nameServers)
-    if (!this.#isTold || !hasServers || this.#isComplete !== this.#knowsAll()) this.#schedule()
+    if (!this.#isTold || !hasServers || this.#isComplete !== this.#options.isEveryClusterRead()) this.#schedule()
   }
 
   problemOf(key: string): ServiceProblem | null {
     const own = this.#hostnames.problems.get(key)
     if (own) return own
-    const names = this.#named.get(key)?.hostnames ?? []
+    const names = this.#builder.listOwnHostnames(key)
     const zones = [...this.#hostnames.owners].flatMap(([zone, owners]) =>
       names.some((name) => owners.get(name) === key) ? zone : [],
     )
@@ -142,15 +127,14 @@ export class NamesPublisher implements Publisher {
 
   #turn(): void {
     this.#isTurning = false
-    const { setup, log, onChange } = this.#options
+    const { setup, hasExternalDns, log, onChange } = this.#options
     const before = this.#hostnames.problems
-    this.#hostnames = this.#share()
-    this.#isComplete = this.#knowsAll()
+    this.#isComplete = this.#options.isEveryClusterRead()
     this.#nameServers = setup.nameServers
-    const { owners, problems } = this.#hostnames
-    for (const [zone, names] of owners) {
-      const records = [...names].map(([name, key]) => [name, this.#records.get(key)?.get(name) ?? []] as const)
-      const content = contentOf(zone, setup, { names: new Map(records), isComplete: this.#isComplete })
+    const { owners, problems: found, zones } = this.#builder.build(setup, this.#isComplete)
+    const problems = new Map([...found].filter(([, { code }]) => !hasExternalDns || code !== 'hostnameInNoZone'))
+    this.#hostnames = { owners, problems }
+    for (const [zone, content] of zones) {
       this.#contents.set(zone, content)
       for (const writer of this.#writers.all) writer.set(zone, content)
     }
@@ -160,19 +144,6 @@ export class NamesPublisher implements Publisher {
       if (problem) log.warn(problem.message, { code: problem.code, service: key })
       onChange(key)
     }
-  }
-
-  /** Whether no other cluster can have names that are not known here. */
-  #knowsAll(): boolean {
-    const { setup, isRead } = this.#options
-    return setup.nameServers.every(({ cluster }) => isRead(cluster))
-  }
-
-  #share(): Hostnames {
-    const { setup, hasExternalDns } = this.#options
-    const { owners, problems } = shareHostnames(this.#named, setup)
-    const ours = [...problems].filter(([, { code }]) => !hasExternalDns || code !== 'hostnameInNoZone')
-    return { owners, problems: new Map(ours) }
   }
 
   #ownersIn(zone: string): readonly string[] {
@@ -185,10 +156,6 @@ export class NamesPublisher implements Publisher {
     else log.warn(`DNS zone ${zone}: ${why}`, { code })
     for (const key of this.#ownersIn(zone)) onChange(key)
   }
-}
-
-function namedIn({ service: { createdMs, hostnames, ttlSeconds }, targets }: FleetOutcome): Named {
-  return { createdMs, hostnames, ttlSeconds, targets }
 }
 
 type DelegationWatchOptions = Readonly<{

@@ -78,7 +78,7 @@ export class ZoneWriter implements Filler {
     const known = await this.#lookAt(zone)
     const found = known?.sets ?? (await server.read(zone))
     const changes = found ? changesOf(found, wanted) : []
-    if (!found) await server.create(zone, [startOf(zone), ...wanted.sets])
+    if (!found) await server.create(zone, [startOf(zone), ...changed([], wanted)])
     else if (changes.length > 0) await server.change(zone, changes)
     const isAsKnown = known !== null && changes.length === 0
     const serial = isAsKnown ? known.serial : await server.serialOf(zone)

@@ -2,9 +2,10 @@
 import { differences, type Fingerprints } from '../../../fleet/fingerprint.ts'
 import { admit, type Borders } from '../../../fleet/named-addresses.ts'
 import { type MemberProblem, otherProblem } from '../../../fleet/problems.ts'
+import type { RemoteCopy } from '../../../fleet/remote-spec.ts'
 import type { FleetStatus } from '../../../fleet/report.ts'
 import type { Ip } from '../../../lib/ip.ts'
-import type { OtherClusters } from './other-clusters.ts'
+import type { RemoteClusters } from './other-clusters.ts'
 
 /** A GlobalService, `namespace/name`, with the fingerprints of its spec here. */
 type Asked = Readonly<{
@@ -30,7 +31,7 @@ export type HeardOfOthers = Readonly<{
 
 /** Returns what these other clusters say about the GlobalService, without addresses that they may not name. */
 export function hear(
-  { others, borders }: Readonly<{ others: OtherClusters; borders: Borders }>,
+  { others, borders }: Readonly<{ others: RemoteClusters; borders: Borders }>,
   { key, fingerprints, shared, addresses: known }: Asked,
   clusters: readonly string[],
 ): HeardOfOthers {
@@ -69,6 +70,15 @@ export function hear(
     if (problem) problems.set(name, problem)
   }
   return { said, unconfirmed, problems, places, addresses }
+}
+
+/** Returns the copies of the GlobalService `namespace/name` in all remote clusters, including those that cannot be read now. */
+export function listRemoteCopies(others: RemoteClusters, key: string): readonly RemoteCopy[] {
+  return others.names.flatMap((name) => {
+    const cluster = others.get(name)
+    const said = cluster?.said(key)
+    return cluster && said ? { isAlive: cluster.isAlive, fingerprints: said.fingerprints, named: said.named } : []
+  })
 }
 
 function wrongCluster(name: string, found: string): MemberProblem {

@@ -143,6 +143,11 @@ export class OtherCluster {
     return this.#isFresh && isAlive(this.#liveness, this.#options.clock.monotonicMs())
   }
 
+  /** Whether we know all of its GlobalServices: it can be read, and it has fewer than we store. */
+  get isFullyRead(): boolean {
+    return this.isAlive && this.#said.size < MOST_GLOBAL_SERVICES
+  }
+
   /** Its clock minus ours. */
   get clockMs(): number {
     return this.#liveness.clockMs
@@ -281,17 +286,7 @@ export class OtherCluster {
       }
       const key = `${object.metadata.namespace}/${object.metadata.name}`
       if (type === 'deleted') this.#said.delete(key)
-      else {
-        const { spec, status } = object
-        const isOne = fieldAt(spec, 'named') !== undefined && (this.#said.has(key) || this.#said.size < MOST_NAMED)
-        const named = isOne ? { ...object, spec: fieldAt(spec, 'named') } : null
-        this.#said.set(key, {
-          status: reportOf(status),
-          leaderSince: textAt(status, 'leaderSince'),
-          fingerprints: fieldsOf(fieldAt(spec, 'fingerprints')),
-          named,
-        })
-      }
+      else this.#said.set(key, parseSaid(object, this.#said.has(key) || this.#said.size < MOST_NAMED))
       this.#confirm(key)
       this.#tell(key)
     }
@@ -335,6 +330,18 @@ export function partOf(object: KubeObject): KubeObject | null {
   // With the types that are expected: nobody has checked these objects.
   const ranges = listAt(spec, 'addresses').filter((text) => typeof text === 'string' && text.length <= LONGEST_RANGE)
   return { ...part, spec: { addresses: ranges.slice(0, MOST_RANGES) } }
+}
+
+/** Reads a GlobalService that `partOf` has trimmed. Its spec is stored only with `keepsSpec`. */
+export function parseSaid(object: KubeObject, keepsSpec: boolean): Said {
+  const { spec, status } = object
+  const named = keepsSpec ? fieldAt(spec, 'named') : undefined
+  return {
+    status: reportOf(status),
+    leaderSince: textAt(status, 'leaderSince'),
+    fingerprints: fieldsOf(fieldAt(spec, 'fingerprints')),
+    named: named === undefined ? null : { ...object, spec: named },
+  }
 }
 
 /** What the cluster says of itself, and of the others only their health. */

@@ -26,6 +26,12 @@ export type OtherClustersOptions = Omit<OtherClusterOptions, 'name' | 'access'> 
     self: string
   }>
 
+/** What decisions read of the remote clusters. Simulations implement it without API servers. */
+export type RemoteClusters = Pick<OtherClusters, 'names' | 'isSettled' | 'services' | 'problemOf'> &
+  Readonly<{
+    get(name: string): Pick<OtherCluster, 'said' | 'confirms' | 'isAlive' | 'isAnswering' | 'clockMs' | 'pools'> | null
+  }>
+
 type Link = {
   /** Secret and kubeconfig that were used last. */
   source: string
@@ -72,12 +78,6 @@ export class OtherClusters {
   /** All that they have, by `namespace/name`. */
   get services(): ReadonlySet<string> {
     return new Set(this.#links.values().flatMap(({ current }) => current?.services ?? []))
-  }
-
-  /** A GlobalService with names, as one of them has it. What a cluster says that can be read counts first. */
-  named(key: string): KubeObject | null {
-    const clusters = [...this.#links.values()].flatMap(({ current }) => (current?.said(key)?.named ? current : []))
-    return (clusters.find(({ isAlive }) => isAlive) ?? clusters[0])?.said(key)?.named ?? null
   }
 
   /** Why the cluster cannot be read; null: it can, or nobody knows yet. */

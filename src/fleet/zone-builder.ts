@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Builds the content of our DNS zones from our own hostnames and those of remote clusters. This is the one place that keeps the
+ * rule that no server denies a name which another cluster may serve: such a name gets an address or SERVFAIL.
+ */
+import { isDeepStrictEqual } from 'node:util'
+import { type HostnameClaim, type Hostnames, shareHostnames, zoneOf } from './hostnames.ts'
+import { type DnsSetup, hostOf } from './name-servers.ts'
+import type { FleetOutcome } from './outcome.ts'
+import { MAX_REMOTE_TTL_SECONDS, type RemoteHostnames } from './remote-spec.ts'
+import { contentOf, listAncestors, type NamedTargets, type RecordSet, recordsOf, type ZoneContent } from './zone.ts'
+
+/** `betterInformed` are clusters whose DNS servers know better than ours where clients should go. */
+type Answer = NamedTargets & Readonly<{ betterInformed: readonly string[] }>
+
+/** The hostnames of one GlobalService. Their records are cached, because each change rebuilds the whole zone. */
+type Claim<T> = Readonly<{ source: T & Answer; records: Map<string, readonly RecordSet[]> }>
+
+type ZoneNames = Readonly<{ names: Map<string, readonly RecordSet[]>; failing: Set<string> }>
+
+/** Each label of a remote hostname below its zone can add two record sets. Hostnames beyond this total get SERVFAIL. */
+export const MAX_REMOTE_LABELS = 10_000
+
+export class ZoneBuilder {
+  /** Both are keyed by the `namespace/name` of the GlobalService. */
+  readonly #own = new Map<string, Claim<HostnameClaim>>()
+  readonly #remote = new Map<string, Claim<RemoteHostnames>>()
+
+  /** Stores the decision about a GlobalService of our cluster; null removes it. Returns whether the zones may change. */
+  setOwn(key: string, outcome: FleetOutcome | null): boolean {
+    if (!outcome?.service.hostnames.length) return this.#own.delete(key)
+    const { createdMs, hostnames } = outcome.service
+    return replace(this.#own, key, { createdMs, hostnames, ...extractAnswer(outcome) })
+  }
+
+  /** Stores the hostnames of its remote copies. Without an outcome they get SERVFAIL. Returns whether the zones may change. */
+  setRemote(key: string, remote: RemoteHostnames, outcome: FleetOutcome | null): boolean {
+    if (remote.hostnames.length === 0 && remote.isComplete) return this.#remote.delete(key)
+    const answer = extractAnswer(outcome)
+    const ttlSeconds = Math.min(answer.ttlSeconds, MAX_REMOTE_TTL_SECONDS)
+    const targets = answer.targets.some(({ isServing }) => isServing) ? answer.targets : []
+    return replace(this.#remote, key, { ...remote, ...answer, ttlSeconds, targets })
+  }
+
+  /** Returns the hostnames in our own copy of a GlobalService. */
+  listOwnHostnames(key: string): readonly string[] {
+    return this.#own.get(key)?.source.hostnames ?? []
+  }
+
+  /** Returns the content of each zone, and the owners and problems of our own hostnames. */
+  build(
+    setup: DnsSetup,
+    isEveryClusterRead: boolean,
+  ): Hostnames & Readonly<{ zones: ReadonlyMap<string, ZoneContent> }> {
+    const hostnames = shareHostnames(new Map([...this.#own].map(([key, { source }]) => [key, source])), setup)
+    const zones = new Map<string, ZoneContent>()
+    for (const [zone, owners] of hostnames.owners) {
+      const found: ZoneNames = { names: new Map(), failing: new Set() }
+      for (const [hostname, key] of owners) {
+        const claim = this.#own.get(key)
+        if (!claim) continue
+        found.names.set(hostname, getRecords(claim, hostname))
+        if (shouldDefer(claim.source, setup)) found.failing.add(hostname)
+      }
+      const hasAllRemoteNames = this.#addRemoteNames(found, { zone, setup, owners })
+      zones.set(zone, contentOf(zone, setup, { ...found, isComplete: isEveryClusterRead && hasAllRemoteNames }))
+    }
+    return { ...hostnames, zones }
+  }
+
+  /** Returns whether all remote hostnames of the zone are known and within the limit. */
+  #addRemoteNames(
+    { names, failing }: ZoneNames,
+    { zone, setup, owners }: Readonly<{ zone: string; setup: DnsSetup; owners: ReadonlyMap<string, string> }>,
+  ): boolean {
+    const servers = new Set(setup.nameServers.map((server) => hostOf(server, zone)))
+    let isComplete = true
+    let labels = 0
+    for (const claim of this.#remote.values()) {
+      isComplete &&= claim.source.isComplete
+      for (const hostname of claim.source.hostnames) {
+        if (zoneOf(hostname, setup.zones) !== zone || owners.has(hostname) || servers.has(hostname)) continue
+        const ancestors = listAncestors(hostname, zone)
+        // A remote cluster takes no name from our own GlobalServices, not even one that only a wildcard of theirs covers.
+        if (ancestors.some((ancestor) => owners.has(`*.${ancestor}`))) continue
+        labels += ancestors.length
+        if (labels > MAX_REMOTE_LABELS) return false
+        const records = getRecords(claim, hostname)
+        // If remote copies of two GlobalServices have one hostname, we cannot tell which is right.
+        if (names.has(hostname) || records.length === 0 || shouldDefer(claim.source, setup)) failing.add(hostname)
+        if (!names.get(hostname)?.length) names.set(hostname, records)
+      }
+    }
+    return isComplete
+  }
+}
+
+function extractAnswer(outcome: FleetOutcome | null): Answer {
+  if (!outcome) return { ttlSeconds: MAX_REMOTE_TTL_SECONDS, targets: [], betterInformed: [] }
+  const { service, targets, isUninformed, members, status } = outcome
+  const betterInformed = isUninformed ? members.filter((name) => name !== status.report.cluster) : []
+  return { ttlSeconds: service.ttlSeconds, targets, betterInformed }
+}
+
+/** SERVFAIL makes resolvers ask the next server. If no better informed cluster has one, our guess is better than no answer. */
+function shouldDefer({ betterInformed }: Answer, { nameServers }: DnsSetup): boolean {
+  return betterInformed.some((name) => nameServers.some(({ cluster }) => cluster === name))
+}
+
+function replace<T>(claims: Map<string, Claim<T>>, key: string, source: T & Answer): boolean {
+  if (isDeepStrictEqual(claims.get(key)?.source, source)) return false
+  claims.set(key, { source, records: new Map() })
+  return true
+}
+
+function getRecords({ source, records }: Claim<unknown>, hostname: string): readonly RecordSet[] {
+  const found = records.get(hostname) ?? recordsOf(hostname, source)
+  records.set(hostname, found)
+  return found
+}
