@@ -238,12 +238,20 @@ test('the kernel has the lists of 2,000 Services, whatever happens between two c
 })
 
 test('a change writes only the difference', async () => {
-  await first.tell()
-  await nft('node-1', 'delete element ip metallb services { 192.0.2.80 . 81 }')
-  first.rules.set('default/new', listIn(0, 2))
-  await first.written()
   const untouched = elementsOf([listOf(1), listIn(0, 2)]).filter((element) => element !== 'services 192.0.2.80 81')
-  assert.deepEqual(await elements(), untouched)
+  // The periodic check restores the deleted element too, so an attempt that it interrupts is repeated.
+  await eventually('a change leaves a deleted element alone', async () => {
+    await first.restart([CHECKED])
+    await first.tell()
+    await nft('node-1', 'delete element ip metallb services { 192.0.2.80 . 81 }')
+    first.rules.set('default/new', listIn(0, 2))
+    await first.written()
+    first.program.signal('SIGSTOP')
+    const found = await elements()
+    first.program.signal('SIGCONT')
+    return found.join() === untouched.join()
+  })
+  await eventually('the check has restored it', async () => (await elements()).includes('services 192.0.2.80 81'))
 })
 
 test('text, differences without a list, and half a list change nothing', async () => {

@@ -4,6 +4,7 @@
  *
  *   echo                           sends back what arrives on TCP port 80, and swallows UDP
  *   flood ADDRESS COUNT SOURCES    sends 20,000 packets a second that belong to no connection, from so many addresses
+ *   send                           sends the IPv4 and IPv6 packets on standard input, one on each line, in hexadecimal
  *   time ADDRESS COUNT             prints the median nanoseconds of a new connection, and of a packet of a known flow
  */
 #define _GNU_SOURCE
@@ -68,6 +69,22 @@ static void flood(struct sockaddr_in to, int count, int sources) {
   }
 }
 
+static void send_packets(void) {
+  int raw4 = must(socket(AF_INET, SOCK_RAW, IPPROTO_RAW), "socket");
+  int raw6 = must(socket(AF_INET6, SOCK_RAW, IPPROTO_RAW), "socket");
+  for (char line[4096]; fgets(line, sizeof line, stdin);) {
+    uint8_t packet[sizeof line / 2] = {0};
+    size_t length = strlen(line) / 2;
+    for (size_t i = 0; i < length; i++) packet[i] = strtol((char[]){line[2 * i], line[2 * i + 1], 0}, NULL, 16);
+    struct sockaddr_in to4 = {.sin_family = AF_INET};
+    struct sockaddr_in6 to6 = {.sin6_family = AF_INET6};
+    memcpy(&to4.sin_addr, packet + 16, 4);
+    memcpy(&to6.sin6_addr, packet + 24, 16);
+    if (packet[0] >> 4 == 4) must(sendto(raw4, packet, length, 0, (void *)&to4, sizeof to4), "sendto");
+    else must(sendto(raw6, packet, length, 0, (void *)&to6, sizeof to6), "sendto");
+  }
+}
+
 static long now_ns(void) {
   struct timespec now;
   clock_gettime(CLOCK_MONOTONIC, &now);
@@ -101,6 +118,7 @@ static void measure(struct sockaddr_in to, int count) {
 
 int main(int count, char **arguments) {
   if (count == 2 && strcmp(arguments[1], "echo") == 0) echo();
+  if (count == 2 && strcmp(arguments[1], "send") == 0) return send_packets(), 0;
   struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons(80)};
   if (count < 4 || inet_pton(AF_INET, arguments[2], &to.sin_addr) != 1) return 2;
   if (count == 5 && strcmp(arguments[1], "flood") == 0) flood(to, atoi(arguments[3]), atoi(arguments[4]));

@@ -46,8 +46,9 @@ export function start(host: string, command: readonly string[], name = host): Pr
 /** Each node forwards to the next one, so the fourth hop returns a packet to the node at which it arrived. */
 export function listOf(node: number): ConnectionList {
   const next = (node % NODES.length) + 1
+  const links = [{ name: 'uplink', role: 'ingress' }] as const
   const finds = [`10.0.0.${next}`, `fd00::${next}`].flatMap((asked, family) =>
-    [80, 81].map((port) => ({ ip: ip(ADDRESSES[family] ?? ''), port, ask: NODES.map(() => ip(asked)) })),
+    [80, 81].map((port) => ({ ip: ip(ADDRESSES[family] ?? ''), port, ask: NODES.map(() => ip(asked)), links })),
   )
   return { finds, rejects: ADDRESSES.map(ip) }
 }

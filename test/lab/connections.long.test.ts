@@ -10,3 +10,7 @@ test('the program connections, beside firewalls, floods and liars (connections-h
 test('connection forwarding with real speakers on two networks (connections-speaker-cases.ts, in a sandbox)', async () => {
   await runScript([join(import.meta.dirname, 'connections-speaker-cases.ts')])
 })
+
+test('connection forwarding against forged packets (connections-attack-cases.ts, in a sandbox)', async () => {
+  await runScript([join(import.meta.dirname, 'connections-attack-cases.ts')])
+})

@@ -1,0 +1,253 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Connection forwarding against forged packets, in both IP families. Run by connections.long.test.ts. Node-2 has a second
+ * interface `side` to the host `stranger`. No node has rp_filter set, so only our rules check the reverse path.
+ */
+import assert from 'node:assert/strict'
+import { connect } from 'node:net'
+import { after, test } from 'node:test'
+import { run } from '../../lab/command.ts'
+import type { AdmittedLink, ConnectionSearch } from '../../src/connections/codec.ts'
+import { parseCidr } from '../../src/lib/prefix.ts'
+import { buildIcmpError, buildSegment, sendFrom, splitIntoFragments, TCP_FLAGS } from './connections-packets.ts'
+import {
+  ADDRESSES,
+  addressed,
+  broken,
+  buildScene,
+  close,
+  configure,
+  eventually,
+  leave,
+  listed,
+  listOf,
+  moveTo,
+  nft,
+  openAt,
+  PROGRAM,
+} from './connections-scene.ts'
+
+/** Addresses that node-2 routes by `uplink`, by `side` and by the interface of its Pod, and its own ones. */
+const CLIENT = ['198.51.100.7', 'fd01::7']
+const STRANGER = ['10.8.0.9', 'fd08::9']
+const POD = ['10.244.2.2', 'fd02:2::2']
+const NODE = ['10.0.0.2', 'fd00::2']
+
+const writers = await buildScene()
+const [, second] = writers
+after(leave)
+await run(['ip', 'netns', 'add', 'stranger'])
+await configure('node-2', [
+  'link add side type veth peer name eth0 netns stranger',
+  ...addressed('side', '10.8.0.2/24', 'fd08::2'),
+])
+await configure('stranger', [
+  ...addressed('eth0', '10.8.0.9/24', 'fd08::9'),
+  'route add default via 10.8.0.2',
+  'route add ::/0 via fd08::2',
+])
+await Promise.all(writers.map((writer) => writer.restart().then(() => writer.tell())))
+// The router would answer the resets for forged sources with ICMP errors, which are forwarded too.
+const dropReplies = ['ip', 'ip6'].map(
+  (name, at) => `${name} saddr ${ADDRESSES[at]} ${name} daddr != ${CLIENT[at]} drop;`,
+)
+await nft(
+  'router',
+  `table inet quiet { chain in { type filter hook prerouting priority 0; ${dropReplies.join(' ')} }; }`,
+)
+
+const readCounter = async (host: string, table: string) =>
+  Number(/packets (\d+)/.exec(await listed(host, 'table', ...table.split(' ')))?.[1])
+
+/** Gives node-2 its usual list with these changes. */
+const tellSecond = (changes: Partial<ConnectionSearch> | ((entry: ConnectionSearch) => Partial<ConnectionSearch>)) =>
+  second.tell({
+    finds: listOf(2).finds.map((entry) => ({
+      ...entry,
+      ...(typeof changes === 'function' ? changes(entry) : changes),
+    })),
+    rejects: listOf(2).rejects,
+  })
+
+/** Sends the packets, and returns how many frames with them node-2 sends to node-3, which drops them. */
+async function countCopies(host: string, packets: readonly Buffer[]): Promise<number> {
+  const chain = (rules: string) => `chain in { type filter hook prerouting priority -500; ${rules} }`
+  const toService = `ip daddr ${ADDRESSES[0]} goto tally; ip6 daddr ${ADDRESSES[1]} goto tally;`
+  const reset = (table: string) => `table inet ${table}\ndelete table inet ${table}\ntable inet ${table}`
+  await nft('node-2', `${reset('arrived')} { chain tally { counter; }; ${chain(toService)}; }`)
+  await nft('node-3', `${reset('copies')} { chain tally { counter drop; }; ${chain(toService)}; }`)
+  await sendFrom(host, packets)
+  await eventually(
+    'node-2 has got all packets',
+    async () => (await readCounter('node-2', 'inet arrived')) >= packets.length,
+  )
+  const copies = await readCounter('node-3', 'inet copies')
+  await nft('node-3', 'delete table inet copies')
+  return copies
+}
+
+/** TCP segments and ICMP errors from both addresses, with each time to live. */
+const buildProbes = (sources: readonly string[], ttls: readonly number[]) =>
+  sources.flatMap((source) =>
+    ttls.flatMap((ttl) => [
+      buildIcmpError({ source, ttl }),
+      ...[TCP_FLAGS.ack, TCP_FLAGS.fin | TCP_FLAGS.ack, TCP_FLAGS.rst].map((flags) =>
+        buildSegment({ source, ttl, flags }),
+      ),
+    ]),
+  )
+const ALL_TTLS = [64, 10, 9, 8, 7, 6, 5, 4, 3]
+const SEARCHED_TTLS = [64, 10, 9, 8]
+const UPLINK: AdmittedLink = { name: 'uplink', role: 'ingress' }
+
+// Resolves the neighbours, so that no packet of a test waits for that.
+const warm = await openAt(1, 1)
+await moveTo(2)
+assert.equal(await broken(warm), 0)
+close(warm)
+
+test('a packet on the announced interface is forwarded only if the route to its source leads there, on every hop', async () => {
+  const genuine = buildProbes(CLIENT, SEARCHED_TTLS)
+  await eventually(
+    'the closed connections are quiet',
+    async () => (await countCopies('router', genuine)) === genuine.length,
+  )
+  assert.equal(await countCopies('router', buildProbes([...STRANGER, ...POD, ...NODE], ALL_TTLS)), 0)
+})
+
+test('no packet from another interface or from a Pod is forwarded, whatever its source and time to live', async () => {
+  for (const host of ['stranger', 'pod-2']) {
+    assert.equal(await countCopies(host, buildProbes([...CLIENT, ...STRANGER, ...POD], ALL_TTLS)), 0, host)
+  }
+})
+
+test('a transit interface takes only copies, and an asymmetric one any routable source', async () => {
+  await tellSecond({ links: [UPLINK, { name: 'side', role: 'transit' }] })
+  assert.equal(await countCopies('stranger', buildProbes([...CLIENT, ...STRANGER], [64, 10])), 0)
+  assert.equal(await countCopies('stranger', buildProbes(CLIENT, [9, 8])), 16)
+  await tellSecond({ links: [{ name: 'side', role: 'asymmetric' }] })
+  assert.equal(await countCopies('stranger', buildProbes(CLIENT, [64])), 8)
+  assert.equal(await countCopies('stranger', buildProbes(NODE, ALL_TTLS)), 0)
+  assert.equal(await countCopies('router', buildProbes(CLIENT, ALL_TTLS)), 0)
+})
+
+const RANGES = ['198.51.100.16/28', '203.0.113.9/32', '64.0.0.0/4', 'fd01:0:0:10::/60', 'fd03::9/128'].flatMap(
+  (text) => parseCidr(text) ?? [],
+)
+const restrictPort80 = ({ ip, port }: ConnectionSearch) => ({
+  sourceRanges: port === 80 ? RANGES.filter(({ family }) => family === ip.family) : undefined,
+})
+
+test('only segments from the source ranges of their port are forwarded, and ICMP errors from any router', async () => {
+  await tellSecond(restrictPort80)
+  const allowed = ['198.51.100.16', '198.51.100.31', '203.0.113.9', '79.1.2.3', 'fd01:0:0:1f::1', 'fd03::9']
+  const denied = ['198.51.100.15', '198.51.100.32', '203.0.113.8', '80.0.0.1', 'fd01:0:0:20::', 'fd03::8']
+  const build = (sources: readonly string[], port: number, ttls: readonly number[]) =>
+    sources.flatMap((source) => ttls.map((ttl) => buildSegment({ source, port, ttl })))
+  assert.equal(await countCopies('router', build(allowed, 80, SEARCHED_TTLS)), 24)
+  assert.equal(await countCopies('router', build(denied, 80, ALL_TTLS)), 0)
+  assert.equal(await countCopies('router', build(denied, 81, [64])), 6)
+  assert.equal(
+    await countCopies(
+      'router',
+      denied.map((source) => buildIcmpError({ source })),
+    ),
+    6,
+  )
+  for (const family of ['ip', 'ip6']) await nft('stranger', await listed('node-2', 'table', family, 'metallb'))
+  await nft('stranger', 'flush ruleset')
+})
+
+/** The elements of all sets and maps that the agent fills, as `family name element`. */
+async function listElements(): Promise<string[]> {
+  const tables = await Promise.all(['ip', 'ip6'].map((family) => listed('node-2', 'table', family, 'metallb')))
+  const sets = tables.flatMap((table, at) =>
+    [...table.matchAll(/(set|map) (\w+) \{([^{}]*)elements = \{([^}]*)/g)]
+      .filter(([, , , head = '']) => !head.includes('size'))
+      .flatMap(([, kind, name, , list = '']) =>
+        list
+          .split(',')
+          .map((element) => `${kind} ${at ? 'ip6' : 'ip'} metallb ${name} ${element.trim().replace(/ timeout.*/, '')}`),
+      ),
+  )
+  return sets.toSorted()
+}
+
+test('the agent restores flushed sets and maps, and removes elements that others have added', async () => {
+  const links: AdmittedLink[] = [UPLINK, { name: 'a', role: 'transit' }, { name: 'b', role: 'asymmetric' }]
+  await tellSecond((entry) => ({ ...restrictPort80(entry), links }))
+  const before = await listElements()
+  const sets = [...new Set(before.map((element) => element.split(' ').slice(0, 4).join(' ')))]
+  assert.equal(sets.length, 2 * 15 + RANGES.length)
+  for (const damage of [
+    sets
+      .filter((set) => !set.endsWith('alive'))
+      .map((set) => `flush ${set}`)
+      .join('\n'),
+    'flush set ip6 metallb alive',
+    `add element ip metallb ingress_links { ${ADDRESSES[0]} . "side" }\nadd element ip6 metallb any_source { ${ADDRESSES[1]} . 80 }`,
+  ]) {
+    await nft('node-2', damage)
+    await eventually(`the agent has undone ${damage}`, async () => (await listElements()).join() === before.join())
+  }
+  await second.tell()
+})
+
+test('forged segments without the sequence numbers end no moved connection', async () => {
+  const { syn, ack, rst, fin } = TCP_FLAGS
+  const attacks = [[syn], [syn, rst], [syn, ack], [syn, fin | ack], [ack, syn], [syn | ack]]
+  for (const [target, ttl] of [
+    [2, 64],
+    [2, 6],
+    [3, 64],
+  ] as const) {
+    const sockets = await openAt(1, 4 * attacks.length)
+    await moveTo(target)
+    const packets = sockets.flatMap(({ localAddress = '', localPort = 0, remotePort = 0 }, at) => {
+      // Whether conntrack takes the real packets for late ones depends on the half of the sequence space.
+      const sequence = (Math.floor(at / attacks.length) % 4) * 2 ** 30
+      const segment = { source: localAddress, sourcePort: localPort, port: remotePort, ttl }
+      return (attacks[at % attacks.length] ?? []).map((flags, step) =>
+        buildSegment({ ...segment, flags, sequence: sequence + step }),
+      )
+    })
+    await sendFrom('router', packets)
+    await moveTo(2)
+    assert.deepEqual([await broken(sockets), await broken(sockets)], [0, 0], `at node-${target} with ${ttl}`)
+    close(sockets)
+  }
+})
+
+test('a connection works whose first packet after the SYN is its FIN', async () => {
+  await moveTo(1)
+  const rules = 'iifname outside tcp flags & fin != 0 counter accept; iifname outside tcp flags & syn == 0 drop'
+  await nft('router', `table inet lossy { chain out { type filter hook forward priority 0; ${rules}; }; }`)
+  const sockets = ADDRESSES.map((host) => connect({ host, port: 80 }).end('?').resume())
+  await eventually('both FINs have passed', async () => (await readCounter('router', 'inet lossy')) >= 2)
+  await nft('router', 'delete table inet lossy')
+  await eventually('the Pods have answered', () => sockets.every(({ bytesRead }) => bytesRead === 1))
+  close(sockets)
+})
+
+const LIMIT = 100
+for (const [title, sources, size, dataBytes] of [
+  ['IPv4 fragments', '203.0.113.', 1480, 20_000],
+  ['IPv6 fragments', 'fd03:', 1448, 20_000],
+  ['tiny IPv4 fragments', '203.0.113.', 24, 500],
+] as const) {
+  test(`the rate limit bounds the frames that segments in ${title} cause`, async () => {
+    await moveTo(2)
+    await second.rules.remove()
+    await second.restart([PROGRAM, `--packets-per-second=${LIMIT}`])
+    await second.tell()
+    const packets = Array.from({ length: 100 }, (_, at) => {
+      const source = sources.includes(':') ? `${sources}${at + 1}::1` : `${sources}${at + 1}`
+      return splitIntoFragments(buildSegment({ source, dataBytes }), size, at + 1)
+    })
+    const startMs = performance.now()
+    const frames = await countCopies('router', packets.flat())
+    // A bucket starts with one second and 64 kB, which are 46 frames, and a fragment carries a little less than 1,500 bytes.
+    const allowed = 1.05 * LIMIT * (1 + (performance.now() - startMs) / 1000) + 46
+    assert.ok(frames > 0 && frames <= allowed, `${frames} frames, ${allowed} allowed`)
+  })
+}
