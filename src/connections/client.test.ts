@@ -39,7 +39,7 @@ async function connected(t: TestContext) {
     })
   }
   const answer = (done: number, errno = 0) =>
-    socket.write(Buffer.concat([Buffer.of(2, 0, 0, errno, 0, 0, 0, done)], REPORT_BYTES))
+    socket.write(Buffer.concat([Buffer.of(3, 0, 0, errno, 0, 0, 0, done)], REPORT_BYTES))
   rules.set('a', onPort(1))
   rules.begin()
   assert.deepEqual(await next(), ['whole', 1])

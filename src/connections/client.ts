@@ -36,10 +36,10 @@ export type ConnectionRulesOptions = Readonly<{
 
 const CURES: Readonly<Record<string, string>> = {
   EPERM: 'give the container "connections" the capability NET_ADMIN, outside of a user namespace',
-  ENOENT: 'load the kernel modules of nftables for ct, dup, hash, limit and reject',
+  ENOENT: 'load the kernel modules of nftables for ct, dup, fib, hash, limit and reject',
   ENOTSUP: 'use Linux 5.10 or newer, with nftables',
   EPROTONOSUPPORT: 'load the kernel module nf_tables',
-  E2BIG: `it takes ${MOST_ENTRIES} ports and addresses of Services in each IP family; delete Services that have many ports`,
+  E2BIG: `it takes ${MOST_ENTRIES} ports, addresses and source ranges of Services in each IP family; delete Services that have many of them`,
 }
 
 /**

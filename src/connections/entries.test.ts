@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Ip, parseIp } from '../lib/ip.ts'
+import { type Cidr, parseCidr } from '../lib/prefix.ts'
 import { type ConnectionList, decodeReport, encodePut } from './codec.ts'
 import { Entries } from './entries.ts'
 
@@ -80,6 +81,24 @@ test('Entries.retain keeps forwarding entries without the reject rule, and any S
   assert.deepEqual(entries.all(), [])
 })
 
+test('Entries replaces the entry of a port when it gets source ranges, and deletes each range and interface by its key', () => {
+  const entries = new Entries()
+  const [entry = assert.fail()] = asking(1).finds
+  const set = (name: string, sourceRanges?: readonly Cidr[]) => {
+    entries.set('a', { finds: [{ ...entry, links: [{ name, role: 'ingress' }], sourceRanges }], rejects: [] })
+    const changes = entries.takeChanges().filter((record) => !isIcmp(record))
+    return changes.map((record) => `${record.toString('hex', 0, 2)} ${record.toString('hex', 20, 22)} ${record[36]}`)
+  }
+  set('a')
+  assert.deepEqual(set('b', [parseCidr('10.1.0.0/16') ?? assert.fail()]), [
+    '020c 0a00 0',
+    '0314 6100 0',
+    '0214 6200 0',
+    '0244 0a01 16',
+  ])
+  assert.deepEqual(set('b'), ['0204 0a00 0', '0214 6200 0', '0344 0a01 16'])
+})
+
 test('a record is as drawn', () => {
   const record = encodePut({ ip: ADDRESS, port: 443, ask: [ip('10.0.0.2')] })
   assert.equal(record.toString('hex'), `020401bb${'c0000201'.padEnd(32, '0')}${'0a000002'.padEnd(128, '0')}`)
@@ -92,7 +111,7 @@ test('a node of another family, or a fifth one, is a bug of the plan', () => {
 
 test('a report is as drawn; a short one, or one of another version, is none', () => {
   const bytes = Buffer.from(
-    `0200000200000003${['4', '5', '6', '7', '800000009'].map((n) => n.padStart(16, '0')).join('')}`,
+    `0300000200000003${['4', '5', '6', '7', '800000009'].map((n) => n.padStart(16, '0')).join('')}`,
     'hex',
   )
   const counters = { found: 4, passed: 5, limited: 6, blocked: 7 }

@@ -1,5 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-import { type ConnectionList, encodeDelete, encodeIcmpPut, encodePut, entryKey, isRejectPut } from './codec.ts'
+import {
+  type ConnectionList,
+  encodeDelete,
+  encodeIcmpPut,
+  encodeLinkPut,
+  encodePut,
+  encodeSourcePut,
+  entryKey,
+  isRejectPut,
+} from './codec.ts'
 
 /**
  * The lists of all Services as records, and what has changed in them. Several Services may name the same entry: they
@@ -30,6 +39,10 @@ export class Entries {
     // All ports of an address have the same targets, so any of them gives those of its ICMP errors.
     const byAddress = new Map(finds.map((entry) => [`${entry.ip.family} ${entry.ip.bits}`, entry]))
     for (const { ip, ask } of byAddress.values()) if (ask.length > 0) puts.push(encodeIcmpPut(ip, ask))
+    for (const { ip, links = [] } of byAddress.values()) puts.push(...links.map((link) => encodeLinkPut(ip, link)))
+    for (const { ip, port, sourceRanges = [] } of finds) {
+      puts.push(...sourceRanges.map((range) => encodeSourcePut(ip, port, range)))
+    }
     const records = puts.map((put) => put.toString('latin1'))
     const before = this.#lists.get(service) ?? []
     if (before.length === records.length && before.every((record, index) => record === records[index])) return false

@@ -29,6 +29,8 @@ export type AnnouncedService = Readonly<{
   healthCheckNodePort: number | null
   /** A speaker in a cluster has only the `keptPorts`, and only with --connections=find. */
   ports: readonly ServicePort[]
+  /** spec.loadBalancerSourceRanges as unchecked text; absent if there are none. A speaker has them only with `ports`. */
+  sourceRanges?: readonly string[]
   /** status.loadBalancer.ingress[]: `ip` '' for a hostname-only entry. */
   ingress: readonly Readonly<{ ip: string }>[]
 }>
@@ -75,6 +77,9 @@ export function parseService(object: KubeObject, { fillDefaults }: { fillDefault
   const ports = spec.sections('ports').map((port) => {
     return { protocol: port.oneOf('protocol', PROTOCOLS) ?? 'TCP', port: port.requiredPort('port') }
   })
+  const sourceRanges = listAt(object.spec, 'loadBalancerSourceRanges').map((range) =>
+    typeof range === 'string' ? range : '',
+  )
   const service: Service = {
     key: `${metadata.namespace}/${metadata.name}`,
     namespace: metadata.namespace,
@@ -89,6 +94,7 @@ export function parseService(object: KubeObject, { fillDefaults }: { fillDefault
     externalTrafficPolicy: spec.oneOf('externalTrafficPolicy', TRAFFIC_POLICIES) ?? 'Cluster',
     podSelector: spec.labels('selector'),
     ports,
+    ...(sourceRanges.length > 0 && { sourceRanges }),
     loadBalancerIp: spec.string('loadBalancerIP') ?? '',
     externalIps: spec.has('externalIPs') ? spec.strings('externalIPs').slice(0, MOST_EXTERNAL_IPS) : NO_ADDRESSES,
     healthCheckNodePort: spec.optionalPort('healthCheckNodePort'),
@@ -124,9 +130,15 @@ export function keptBySpeaker(object: KubeObject, { keepsPorts = false } = {}): 
   return {
     ...object,
     metadata: { ...metadata, annotations },
-    spec: { ...announcedPart(spec), ...(keepsPorts && { ports: keptPorts(listAt(spec, 'ports')) }) },
+    spec: { ...announcedPart(spec), ...(keepsPorts && selectForwardingFields(spec)) },
     status: announcedPart(status),
   }
+}
+
+/** The fields of a spec that only connection forwarding reads. */
+function selectForwardingFields(spec: unknown): object {
+  const ranges = listAt(spec, 'loadBalancerSourceRanges')
+  return { ports: keptPorts(listAt(spec, 'ports')), ...(ranges.length > 0 && { loadBalancerSourceRanges: ranges }) }
 }
 
 /** Each port is an entry in the kernel of each node, and a tenant can give one Service 20,000 ports. */

@@ -17,8 +17,16 @@ static void settle(struct list *list, size_t address_bytes) {
     listed += entry->wanted.listed;
     assert(!is_zero(entry->key.address, address_bytes));
     assert(is_zero(entry->key.address + address_bytes, 16 - address_bytes));
-    assert(!entry->key.is_icmp || is_zero(entry->key.port, 2));
-    if (!entry->wanted.listed || (is_zero(entry->key.port, 2) && !entry->key.is_icmp))
+    const struct key *key = &entry->key;
+    bool has_port = !is_zero(key->port, 2), is_service = key->type == ENTRY_PORT && has_port;
+    assert(key->type <= ENTRY_SOURCE || key->type == ENTRY_ICMP);
+    assert(key->type == ENTRY_PORT || has_port == (key->type == ENTRY_SOURCE));
+    assert(!entry->wanted.any_source || (is_service && entry->wanted.listed));
+    assert((key->prefix_bits > 0) == (key->type == ENTRY_SOURCE));
+    assert(key->prefix_bits % PREFIX_STEP_BITS == 0 && key->prefix_bits <= 8 * address_bytes);
+    if (key->type == ENTRY_SOURCE) assert(is_zero(key->match + address_bytes, 16 - address_bytes));
+    if (is_interface_type(key->type)) assert(key->match[15] == 0 && !strpbrk((const char *)key->match, "\"\\*\n "));
+    if (!entry->wanted.listed || (!is_service && key->type != ENTRY_ICMP))
       assert(is_zero((const uint8_t *)entry->wanted.ask, sizeof entry->wanted.ask));
   }
   assert(list->count == listed);

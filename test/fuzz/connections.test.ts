@@ -1,6 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the program `connections` reads, under libFuzzer and AddressSanitizer. */
-import { encodeDelete, encodeIcmpPut, encodeOrder, encodePut } from '../../src/connections/codec.ts'
+import {
+  encodeDelete,
+  encodeIcmpPut,
+  encodeLinkPut,
+  encodeOrder,
+  encodePut,
+  encodeSourcePut,
+} from '../../src/connections/codec.ts'
 import { fuzzParser } from './parser.ts'
 
 const put = (family: 'ipv4' | 'ipv6', port: number) =>
@@ -14,6 +21,11 @@ fuzzParser(
     ['an entry comes and goes', seed(put('ipv6', 80), COMMIT, encodeDelete(put('ipv6', 80)), COMMIT)],
     ['a list that is too long', seed(...[0, 1, 2, 3].map((port) => put('ipv4', port)), COMMIT, encodeOrder('remove'))],
     ['ICMP errors', seed(encodeIcmpPut({ family: 'ipv4', bits: 80n }, [{ family: 'ipv4', bits: 2n }]), COMMIT)],
+    ['an interface', seed(encodeLinkPut({ family: 'ipv4', bits: 80n }, { name: 'eth0', role: 'transit' }), COMMIT)],
+    [
+      'a source range',
+      seed(encodeSourcePut({ family: 'ipv6', bits: 80n }, 80, { family: 'ipv6', first: 16n, prefixBits: 124 }), COMMIT),
+    ],
     ['a conntrack entry', '08000300 00000022 10000480 0c000180 05000100 03000000 10000180 0c000180 08000200 c0000201'],
     ['nested attributes', '0c000180 08000100 c0000201'],
   ],

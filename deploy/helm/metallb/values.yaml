@@ -273,7 +273,7 @@ speaker:
 
 # The container that `speaker.connections` adds to each speaker Pod.
 connections:
-  # How many packets of unknown connections a node passes on. One client gets a quarter.
+  # How many packets of unknown connections a node passes on; the byte limit is 1,500 times this. One client gets a quarter.
   packetsPerSecond: 100000
   image:
     repository: metallb-ts/connections

@@ -2,6 +2,8 @@
 #include "expressions.h"
 
 #define FIRST NFT_REG32_00
+/* A byte limit whose bucket is smaller than a packet would never pass that packet. */
+#define LARGEST_PACKET_BYTES 65536
 
 static void begin(const char *name) {
   nft_nest(NFTA_LIST_ELEM);
@@ -37,12 +39,15 @@ void load_fields(const struct field *fields, size_t count) {
   }
 }
 
-void load_meta(uint32_t key) {
+static void load_meta_at(uint32_t key, uint32_t offset) {
   begin("meta");
   nft_u32(NFTA_META_KEY, key);
-  nft_u32(NFTA_META_DREG, FIRST);
+  nft_u32(NFTA_META_DREG, FIRST + offset / 4);
   end();
 }
+
+void load_meta(uint32_t key) { load_meta_at(key, 0); }
+void append_interface_name(uint32_t loaded_bytes) { load_meta_at(NFT_META_IIFNAME, loaded_bytes); }
 
 void load_conntrack(uint32_t key) {
   begin("ct");
@@ -88,32 +93,53 @@ static void compare(uint32_t comparison, const void *value, uint32_t length) {
 
 void if_byte(uint32_t comparison, uint8_t value) { compare(comparison, &value, 1); }
 
-void if_bits(uint32_t comparison, const void *mask, uint32_t length) {
-  static const uint8_t zeros[4];
+static const uint8_t zeros[16];
+
+static void apply_mask(uint32_t offset, const void *mask, uint32_t length) {
   begin("bitwise");
-  nft_u32(NFTA_BITWISE_SREG, FIRST);
-  nft_u32(NFTA_BITWISE_DREG, FIRST);
+  nft_u32(NFTA_BITWISE_SREG, FIRST + offset / 4);
+  nft_u32(NFTA_BITWISE_DREG, FIRST + offset / 4);
   nft_u32(NFTA_BITWISE_LEN, length);
   nft_data(NFTA_BITWISE_MASK, mask, length);
   nft_data(NFTA_BITWISE_XOR, zeros, length);
   end();
+}
+
+void if_bits(uint32_t comparison, const void *mask, uint32_t length) {
+  apply_mask(0, mask, length);
   compare(comparison, zeros, length);
 }
 
+void keep_prefix(uint32_t offset, uint32_t length, uint32_t prefix_bits) {
+  uint8_t mask[16] = {0};
+  for (uint32_t bit = 0; bit < prefix_bits; bit++) mask[bit / 8] |= 0x80 >> bit % 8;
+  if (prefix_bits < 8 * length) apply_mask(offset, mask, length);
+}
+
+void if_reverse_path(bool is_strict) {
+  begin("fib");
+  nft_u32(NFTA_FIB_DREG, FIRST);
+  nft_u32(NFTA_FIB_RESULT, NFT_FIB_RESULT_OIF);
+  nft_u32(NFTA_FIB_FLAGS, NFTA_FIB_F_SADDR | (is_strict ? NFTA_FIB_F_IIF : 0));
+  end();
+  compare(NFT_CMP_NEQ, zeros, 4);
+}
+
 /* `type` says where the expression stands: in a rule, or in the elements of a set. */
-static void limit(int type, uint32_t packets_a_second) {
+static void limit(int type, struct rate rate) {
   nft_nest(type);
   nft_name(NFTA_EXPR_NAME, "limit");
   nft_nest(NFTA_EXPR_DATA);
-  nft_u64(NFTA_LIMIT_RATE, packets_a_second);
+  nft_u64(NFTA_LIMIT_RATE, rate.per_second);
   nft_u64(NFTA_LIMIT_UNIT, 1);
-  nft_u32(NFTA_LIMIT_BURST, packets_a_second / 4); /* when an address moves, all of its clients come at once */
-  nft_u32(NFTA_LIMIT_TYPE, NFT_LIMIT_PKTS);
+  /* When an address moves, all of its clients come at once. For bytes, the kernel adds one second to the burst. */
+  nft_u32(NFTA_LIMIT_BURST, rate.unit == NFT_LIMIT_PKTS ? (uint32_t)(rate.per_second / 4) : LARGEST_PACKET_BYTES);
+  nft_u32(NFTA_LIMIT_TYPE, rate.unit);
   nft_u32(NFTA_LIMIT_FLAGS, NFT_LIMIT_F_INV);
   end();
 }
 
-void if_more_than(uint32_t packets_a_second) { limit(NFTA_LIST_ELEM, packets_a_second); }
+void if_more_than(struct rate rate) { limit(NFTA_LIST_ELEM, rate); }
 
 static void begin_dynset(const char *set, uint32_t operation) {
   begin("dynset");
@@ -122,9 +148,9 @@ static void begin_dynset(const char *set, uint32_t operation) {
   nft_u32(NFTA_DYNSET_SREG_KEY, FIRST);
 }
 
-void if_more_than_each(const char *set, uint32_t packets_a_second) {
+void if_more_than_each(const char *set, struct rate rate) {
   begin_dynset(set, NFT_DYNSET_OP_ADD); /* not renewed: an element expires, and its successor has the present rate */
-  limit(NFTA_DYNSET_EXPR, packets_a_second);
+  limit(NFTA_DYNSET_EXPR, rate);
   end();
 }
 

@@ -19,6 +19,10 @@ void rule(const char *chain);
 void load_fields(const struct field *fields, size_t count);
 void load_meta(uint32_t key);
 void load_conntrack(uint32_t key);
+/* Appends the name of the incoming interface to `loaded_bytes` bytes. */
+void append_interface_name(uint32_t loaded_bytes);
+/* Keeps the first `prefix_bits` of the address of `length` bytes that was loaded at `offset`. */
+void keep_prefix(uint32_t offset, uint32_t length, uint32_t prefix_bits);
 /* Replaces `length` loaded bytes by their hash, from 0 to buckets - 1. */
 void load_hash(uint32_t length, uint32_t buckets, uint32_t seed);
 /* Replaces the loaded key by its value in a map. The rule ends if the map has none. */
@@ -29,9 +33,17 @@ void if_byte(uint32_t comparison, uint8_t value);
 /* Keeps only the bits of `mask`, and compares them with 0. */
 void if_bits(uint32_t comparison, const void *mask, uint32_t length);
 void if_in(const char *set);
-/* These hold when more packets come: in all, or with the loaded key, which `set` remembers. */
-void if_more_than(uint32_t packets_a_second);
-void if_more_than_each(const char *set, uint32_t packets_a_second);
+/* The reverse-path check of RFC 3704: a route to the source exists, and if `is_strict`, by the incoming interface. */
+void if_reverse_path(bool is_strict);
+
+struct rate {
+  uint32_t unit; /* NFT_LIMIT_PKTS or NFT_LIMIT_PKT_BYTES */
+  uint64_t per_second;
+};
+
+/* These hold when more comes: in all, or with the loaded key, which `set` remembers. */
+void if_more_than(struct rate rate);
+void if_more_than_each(const char *set, struct rate rate);
 
 /* Adds the loaded key to a set, or renews it there. The rule ends if the set is full. */
 void remember(const char *set);

@@ -7,8 +7,8 @@
 #include <string.h>
 
 enum { WHOLE = 1, PUT, DELETE, COMMIT, REMOVE, COUNT };
-enum { ICMP_FLAG = 0x80 };
-enum { AT_FAMILY = 1, AT_PORT = 2, AT_ADDRESS = 4, AT_ASK = 20 };
+enum { FAMILY_MASK = 0x07, RESTRICTED_FLAG = 0x08, TYPE_SHIFT = 4 };
+enum { AT_FAMILY = 1, AT_PORT = 2, AT_ADDRESS = 4, AT_ASK = 20, AT_MATCH = 20, AT_PREFIX_BITS = 36 };
 
 bool is_zero(const uint8_t *bytes, size_t length) {
   for (size_t i = 0; i < length; i++)
@@ -78,31 +78,62 @@ void list_clear(struct list *list) {
   *list = (struct list){0};
 }
 
-static int read_family(const uint8_t *record) { return record[AT_FAMILY] & ~ICMP_FLAG; }
+bool is_interface_type(int type) { return type >= ENTRY_INGRESS && type <= ENTRY_ASYMMETRIC; }
+
+static int read_family(const uint8_t *record) { return record[AT_FAMILY] & FAMILY_MASK; }
+static int read_type(const uint8_t *record) { return record[AT_FAMILY] >> TYPE_SHIFT; }
+static bool is_zero_from(const uint8_t *record, size_t at) { return is_zero(record + at, RECORD_BYTES - at); }
+
+/* `nft list` prints the name between quotes, and a saved ruleset is loaded again, so the name must not contain syntax. */
+static bool has_interface_name(const uint8_t *record) {
+  const uint8_t *name = record + AT_MATCH;
+  size_t length = 0;
+  while (length < 15 && name[length] > ' ' && name[length] <= '~' && !strchr("\"\\*", name[length])) length++;
+  return length > 0 && is_zero_from(record, AT_MATCH + length);
+}
+
+static bool has_source_range(const uint8_t *record) {
+  int bits = record[AT_PREFIX_BITS];
+  if (bits == 0 || bits % PREFIX_STEP_BITS || bits > (read_family(record) == 4 ? 32 : 128)) return false;
+  for (int bit = bits; bit < 128; bit++)
+    if (record[AT_MATCH + bit / 8] & 0x80 >> bit % 8) return false;
+  return is_zero_from(record, AT_PREFIX_BITS + 1);
+}
 
 /* Whether a `put` or `delete` has a family, an address, and zeros wherever the format says so. */
 static bool is_entry(const uint8_t *record) {
-  if (read_family(record) != 4 && read_family(record) != 6) return false;
-  if (is_zero(record + AT_ADDRESS, 16)) return false;
-  for (int at = AT_ADDRESS; read_family(record) == 4 && at < RECORD_BYTES; at += 16)
+  int family = read_family(record), type = read_type(record);
+  bool has_port = !is_zero(record + AT_PORT, 2);
+  if ((family != 4 && family != 6) || is_zero(record + AT_ADDRESS, 16)) return false;
+  if (family == 4 && !is_zero(record + AT_ADDRESS + 4, 12)) return false;
+  if (record[AT_FAMILY] & RESTRICTED_FLAG && !(type == ENTRY_PORT && has_port)) return false;
+  if (is_interface_type(type)) return !has_port && has_interface_name(record);
+  if (type == ENTRY_SOURCE) return has_port && has_source_range(record);
+  if (type != ENTRY_PORT && (type != ENTRY_ICMP || has_port)) return false;
+  for (int at = AT_ASK; family == 4 && at < RECORD_BYTES; at += 16)
     if (!is_zero(record + at + 4, 12)) return false;
-  bool is_icmp = record[AT_FAMILY] & ICMP_FLAG, has_port = !is_zero(record + AT_PORT, 2);
-  if (is_icmp && has_port) return false;
-  bool may_ask = record[0] == PUT && (is_icmp || has_port);
-  return may_ask || is_zero(record + AT_ASK, RECORD_BYTES - AT_ASK);
+  bool may_ask = record[0] == PUT && (type == ENTRY_ICMP || has_port);
+  return may_ask || is_zero_from(record, AT_ASK);
 }
 
 static void read_entry(struct list *list, const uint8_t *record) {
-  struct key key = {.is_icmp = record[AT_FAMILY] & ICMP_FLAG};
+  struct key key = {.type = (uint8_t)read_type(record)};
   memcpy(key.address, record + AT_ADDRESS, sizeof key.address);
   memcpy(key.port, record + AT_PORT, sizeof key.port);
-  bool put = record[0] == PUT;
+  bool put = record[0] == PUT, has_targets = key.type == ENTRY_PORT || key.type == ENTRY_ICMP;
+  if (!has_targets) {
+    memcpy(key.match, record + AT_MATCH, sizeof key.match);
+    key.prefix_bits = record[AT_PREFIX_BITS];
+  }
   struct list_entry *entry = list_touch(list, &key);
   list->used |= put;
   list->overflowed |= put && !entry;
   if (!entry) return;
   entry->wanted.listed = put;
-  memcpy(entry->wanted.ask, record + AT_ASK, sizeof entry->wanted.ask);
+  bool is_service = key.type == ENTRY_PORT && !is_zero(key.port, sizeof key.port);
+  entry->wanted.any_source = put && is_service && !(record[AT_FAMILY] & RESTRICTED_FLAG);
+  size_t hops = key.type == ENTRY_ICMP ? MOST_PASSES - 1 : MOST_PASSES; /* an ICMP error does not return */
+  if (has_targets) memcpy(entry->wanted.ask, record + AT_ASK, hops * sizeof *entry->wanted.ask);
 }
 
 enum order lists_read(struct lists *lists, const uint8_t record[RECORD_BYTES]) {

@@ -20,14 +20,22 @@
 
 enum { IPV4, IPV6, FAMILIES };
 
+/* The high four bits of a record's second byte. */
+enum entry_type { ENTRY_PORT, ENTRY_INGRESS, ENTRY_TRANSIT, ENTRY_ASYMMETRIC, ENTRY_SOURCE, ENTRY_ICMP = 8 };
+/* The prefix length of a source range is a multiple of this, because each length costs a set and a rule. */
+#define PREFIX_STEP_BITS 4
+
 struct key {
   uint8_t address[16];
-  uint8_t port[2]; /* big-endian; 0: the reject rule, unless `is_icmp` is set */
-  bool is_icmp;    /* the entry forwards the ICMP errors for the address, and has no port */
+  uint8_t port[2];     /* big-endian; an ENTRY_PORT with port 0 is the reject rule */
+  uint8_t type;        /* enum entry_type */
+  uint8_t match[16];   /* the name of an interface, or the first address of a source range */
+  uint8_t prefix_bits; /* of that source range */
 };
 
 struct value {
   bool listed;
+  bool any_source; /* the Service has no source ranges */
   uint8_t ask[MOST_PASSES][16]; /* zeros: nobody */
 };
 
@@ -70,6 +78,9 @@ void list_settle_first(struct list *list);
 void list_forget_written(struct list *list);
 
 void list_clear(struct list *list);
+
+/* Whether entries of this type name an interface. */
+bool is_interface_type(int type);
 
 bool is_zero(const uint8_t *bytes, size_t length);
 

@@ -20,13 +20,16 @@
 #include "table.h"
 
 #define CHECK_MS 1000
+/* After a comparison of all elements, the next one waits so many times as long as this one took. */
+#define COMPARISON_PAUSE_FACTOR 50
 #define UNKNOWN_COUNT UINT32_MAX
 
 static const char USAGE[] =
     "Usage: connections [FLAG...]\n"
     "Writes the rules of nftables that keep connections open, as the speaker tells it. Needs NET_ADMIN.\n\n"
     "  --socket=PATH           where the speaker connects (default: /run/metallb-connections/socket)\n"
-    "  --packets-per-second=N  how many packets this node passes on, from 100 to 10000000 (default: 100000)\n"
+    "  --packets-per-second=N  how many packets this node passes on, from 100 to 10000000 (default: 100000);\n"
+    "                          it also passes on at most 1500 times as many bytes\n"
     "  --lifetime=SECONDS      how long the rules work without a speaker, from 2 to 10000000 (default: 3600)\n"
     "  --remove                delete the rules, and end\n";
 
@@ -114,7 +117,7 @@ static void hang_up(void) {
 /* Sends the report if it has changed. A speaker that has not read hundreds of them connects again when it wakes. */
 static void report(void) {
   if (speaker.socket < 0) return;
-  struct report now = {.version = 2, .error = htobe16((uint16_t)last_error), .done = htobe32(speaker.done)};
+  struct report now = {.version = 3, .error = htobe16((uint16_t)last_error), .done = htobe32(speaker.done)};
   now.counts_done = htobe32(speaker.counts_done);
   now.open_connections = htobe32(speaker.open_connections);
   for (int family = 0; family < FAMILIES; family++) table_count(&tables[family], now.counters);
@@ -124,11 +127,29 @@ static void report(void) {
   if (send(speaker.socket, &now, sizeof now, MSG_DONTWAIT | MSG_NOSIGNAL) != sizeof now) hang_up();
 }
 
+/*
+ * Reading all elements takes time in a large cluster, so it happens only after another program has changed nftables.
+ * kube-proxy may do that all the time, so the comparisons are also limited to 2% of a core.
+ */
+static void compare_elements(void) {
+  static uint32_t compared_commits;
+  static int64_t next_ms;
+  uint32_t commits;
+  int64_t start_ms = now_ms(), start_cpu = clock();
+  if (start_ms < next_ms || nft_count_foreign_commits(&commits) != 0 || commits == compared_commits) return;
+  compared_commits = commits;
+  for (int family = 0; family < FAMILIES; family++)
+    if (table_elements_were_changed(&tables[family], start_ms))
+      say("warn", "another program changed the elements of our sets; writing them again", 0);
+  next_ms = start_ms + COMPARISON_PAUSE_FACTOR * (clock() - start_cpu) * 1000 / CLOCKS_PER_SEC;
+}
+
 static void check(void) {
   read_looseness();
   if (complete) {
     for (int family = 0; family < FAMILIES; family++)
       if (table_was_changed(&tables[family])) say("warn", "another program changed the rules; writing them again", 0);
+    compare_elements();
     write_tables();
   }
   report();

@@ -27,6 +27,7 @@ static struct {
 /* The kernel's datagrams have at most 32 KiB. */
 static uint8_t in[32 * 1024];
 static int netlink = -1;
+static uint32_t own_commits;
 
 static void append(const void *bytes, size_t length) {
   size_t padded = NLA_ALIGN(length);
@@ -169,5 +170,22 @@ int nft_ask(void (*hear)(struct span, void *), void *context) {
 int nft_commit(void) {
   if (out.message == 0) return 0; /* only the head of the batch */
   begin_message(NFNL_MSG_BATCH_END, 0);
-  return nft_ask(NULL, NULL);
+  int error = nft_ask(NULL, NULL);
+  own_commits += !error;
+  return error;
+}
+
+static void read_generation(struct span attributes, void *generation) {
+  struct span value = nft_find(attributes, NFTA_GEN_ID);
+  if (value.length == sizeof(uint32_t)) memcpy(generation, value.bytes, value.length);
+}
+
+/* Each transaction that changes something raises the generation of the ruleset by one. */
+int nft_count_foreign_commits(uint32_t *count) {
+  uint32_t generation = 0;
+  nft_begin_question(NFPROTO_UNSPEC);
+  begin_message(NFNL_SUBSYS_NFTABLES << 8 | NFT_MSG_GETGEN, NLM_F_ACK);
+  int error = nft_ask(read_generation, &generation);
+  *count = be32toh(generation) - own_commits;
+  return error;
 }

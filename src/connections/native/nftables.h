@@ -39,6 +39,8 @@ void nft_close(void);
 /* Whether the transaction should be committed before more is added. One more entry always fits. */
 bool nft_is_full(void);
 int nft_commit(void);
+/* Sets `count` to a number that changes when another program commits a transaction to any table of nftables. */
+int nft_count_foreign_commits(uint32_t *count);
 
 struct span {
   const uint8_t *bytes;

@@ -17,15 +17,18 @@
 #include <linux/netfilter/nf_conntrack_common.h>
 #include <linux/netfilter/nf_conntrack_tuple_common.h>
 
+#include "matches.h"
+#include "sets.h"
+
 #define FIRST_TTL 10
 #define RETURN_HOP (MOST_PASSES - 1)
 #define RETURNED_TTL (FIRST_TTL - MOST_PASSES)
 #define DOUBTFUL_TTL RETURNED_TTL
+/* The byte limit is the packet limit times this, which is the MTU of Ethernet. */
+#define BYTES_PER_PACKET 1500
 #define NETWORK NFT_PAYLOAD_NETWORK_HEADER
 #define TRANSPORT NFT_PAYLOAD_TRANSPORT_HEADER
 
-/* The numbers that `nft` has for its types. A key of several fields has 6 bits for each. */
-enum { TYPE_IPV4 = 7, TYPE_IPV6 = 8, TYPE_PROTOCOL = 12, TYPE_PORT = 13, TYPE_MARK = 19, TYPE_PACKET = 31 };
 enum { FIN = 1, SYN = 2, RST = 4 };
 enum {
   INVALID = NF_CT_STATE_INVALID_BIT,
@@ -40,50 +43,9 @@ const struct family FAMILY[FAMILIES] = {
     [IPV6] = {NFPROTO_IPV6, {NETWORK, 8, 16}, {NETWORK, 24, 16}, {NETWORK, 7, 1}, 0, TYPE_IPV6, 8, 4,
               IPPROTO_ICMPV6, {1, 2, 3, 4}, {TRANSPORT, 8 + 6, 1}}, /* RFC 4443 §3 */
 };
-const char *const ASK[MOST_PASSES] = {"ask0", "ask1", "ask2", "ask3"};
-const char *const ICMP_TARGETS[MOST_PASSES] = {"icmp0", "icmp1", "icmp2", NULL}; /* an ICMP error does not return */
 const char *const COUNTER[COUNTERS] = {"found", "passed", "limited", "blocked"};
 
-static const struct field SOURCE_PORT = {TRANSPORT, 0, 2}, PORT = {TRANSPORT, 2, 2}, FLAGS = {TRANSPORT, 13, 1};
-static const struct field ICMP_TYPE = {TRANSPORT, 0, 1};
-
-static void add_set(const char *name, uint32_t key_type, uint32_t key_length, uint32_t flags) {
-  nft_message(NFT_MSG_NEWSET);
-  nft_name(NFTA_SET_NAME, name);
-  nft_u32(NFTA_SET_ID, 0); /* required, though rules find their sets by name */
-  nft_u32(NFTA_SET_KEY_TYPE, key_type);
-  nft_u32(NFTA_SET_KEY_LEN, key_length);
-  nft_u32(NFTA_SET_FLAGS, flags);
-}
-
-/* A set that packets fill. Each element expires, and their number is bounded. */
-static void add_memory(const char *name, uint32_t key_type, uint32_t key_length, uint32_t size, uint32_t timeout_s) {
-  add_set(name, key_type, key_length, NFT_SET_EVAL | NFT_SET_TIMEOUT);
-  nft_u64(NFTA_SET_TIMEOUT, timeout_s * 1000);
-  nft_u32(NFTA_SET_GC_INTERVAL, 10000);
-  nft_nest(NFTA_SET_DESC);
-  nft_u32(NFTA_SET_DESC_SIZE, size);
-}
-
-static void add_target_map(const struct family *family, const char *name, uint32_t key_type, uint32_t key_length) {
-  add_set(name, key_type, key_length, NFT_SET_MAP);
-  nft_u32(NFTA_SET_DATA_TYPE, family->address_type);
-  nft_u32(NFTA_SET_DATA_LEN, family->destination.length);
-}
-
-static void add_sets(const struct family *family) {
-  uint32_t length = family->destination.length;
-  uint32_t with_port = family->address_type << 6 | TYPE_PORT;
-  add_set(SERVICES, with_port, length + 4, 0);
-  for (int hop = 0; hop < MOST_PASSES; hop++) add_target_map(family, ASK[hop], with_port, length + 4);
-  add_set(ICMP_ADDRESSES, family->address_type, length, 0);
-  for (int hop = 0; hop < RETURN_HOP; hop++) add_target_map(family, ICMP_TARGETS[hop], family->address_type, length);
-  add_set(REJECTED, family->address_type, length, 0);
-  add_set(ALIVE, TYPE_PACKET, 1, NFT_SET_TIMEOUT);
-  add_memory("clients", TYPE_MARK, 4, 4096, 60);
-  add_memory("leaving", TYPE_PROTOCOL, 1, 1024, 1);
-  add_memory("connections", with_port << 12 | with_port, 2 * (length + 4), 65535, 900);
-}
+static const struct field ICMP_TYPE = {TRANSPORT, 0, 1}, IPV4_FRAGMENT = {NETWORK, 6, 2};
 
 static void add_chain(const char *name) {
   nft_message(NFT_MSG_NEWCHAIN);
@@ -98,46 +60,24 @@ static void add_hook(const char *name, uint32_t hook, int32_t priority) {
   nft_u32(NFTA_HOOK_PRIORITY, (uint32_t)priority);
 }
 
-static void if_conntrack(uint32_t key, uint32_t bits) {
-  load_conntrack(key);
-  if_bits(NFT_CMP_NEQ, &bits, sizeof bits);
-}
-
-static void if_tcp(void) {
-  load_meta(NFT_META_L4PROTO);
-  if_byte(NFT_CMP_EQ, IPPROTO_TCP);
-}
-
-static void if_icmp(const struct family *family) {
-  load_meta(NFT_META_L4PROTO);
-  if_byte(NFT_CMP_EQ, family->icmp_protocol);
-}
-
-static void if_flags(uint32_t comparison, uint8_t flags) {
-  if_tcp();
-  load_fields(&FLAGS, 1);
-  if_bits(comparison, &flags, 1);
-}
-
-static void if_ttl(const struct family *family, uint32_t comparison, uint8_t ttl) {
-  load_fields(&family->time_to_live, 1);
-  if_byte(comparison, ttl);
-}
-
-static void if_alive(void) {
-  load_meta(NFT_META_PKTTYPE);
-  if_in(ALIVE);
-}
-
-static void load_service(const struct family *family) {
-  if_tcp();
-  load_fields((struct field[]){family->destination, PORT}, 2);
-}
-
-/* Every packet passes the first rule. One of a known connection fails its condition. */
+/* Every packet passes the first rule. One of a known connection ends there. */
 static void sort_packets(const struct family *family) {
   rule("prerouting");
+  if_conntrack(NFT_CT_STATUS, IPS_ASSURED);
+  verdict(NF_ACCEPT, NULL);
+
+  rule("prerouting");
   if_conntrack(NFT_CT_STATE, NEW | INVALID);
+  verdict(NFT_GOTO, "unknown");
+
+  /* An entry without a finished handshake proves nothing: a forged SYN with the ports of a moved connection creates one,
+   * and its Pod would reset that connection. The last ACK of a real handshake has made its entry assured by now. A reset
+   * causes no reply, and health checks use one to abort their handshake, so it stays on this node. */
+  rule("prerouting");
+  if_conntrack(NFT_CT_STATE, ESTABLISHED);
+  load_conntrack(NFT_CT_DIRECTION);
+  if_byte(NFT_CMP_EQ, IP_CT_DIR_ORIGINAL);
+  if_flags(NFT_CMP_EQ, RST);
   verdict(NFT_GOTO, "unknown");
 
   rule("unknown");
@@ -148,10 +88,11 @@ static void sort_packets(const struct family *family) {
   load_service(family);
   if_in(SERVICES);
   if_alive();
-  verdict(NFT_GOTO, "search");
+  verdict(NFT_GOTO, "check_source");
 
   /* An ICMP error that quotes a TCP segment of an unknown connection is invalid here, and related on the node that has
-   * the connection. Without it, the Pod would never learn of a smaller MTU on the path (RFC 1191, RFC 8201). */
+   * the connection. Without it, the Pod would never learn of a smaller MTU on the path (RFC 1191, RFC 8201). Source ranges
+   * do not apply: the sender is a router, and conntrack delivers the error only to a connection that kube-proxy admitted. */
   for (size_t i = 0; i < sizeof family->icmp_errors && family->icmp_errors[i]; i++) {
     rule("unknown");
     if_icmp(family);
@@ -162,6 +103,40 @@ static void sort_packets(const struct family *family) {
     load_fields(&family->destination, 1);
     if_in(ICMP_ADDRESSES);
     if_alive();
+    verdict(NFT_GOTO, "check_link");
+  }
+}
+
+/* The Service's loadBalancerSourceRanges. A packet from any other source is left to the host, as without these rules. */
+static void check_source(const struct family *family) {
+  uint32_t length = family->source.length;
+  rule("check_source");
+  load_service(family);
+  if_in(ANY_SOURCE);
+  verdict(NFT_GOTO, "check_link");
+
+  for (uint32_t bits = 8 * length; bits > 0; bits -= PREFIX_STEP_BITS) {
+    rule("check_source");
+    if_tcp();
+    load_fields((struct field[]){family->destination, PORT, family->source}, 3);
+    keep_prefix(length + 4, length, bits);
+    if_in(format_source_set(bits));
+    verdict(NFT_GOTO, "check_link");
+  }
+}
+
+/*
+ * The only way to the chain `search`, on every hop. A copy is made before the routing decision and before FORWARD and INPUT,
+ * so this chain stands in for the filters there. Any other packet is left to the host. ../codec.ts describes the three sets.
+ */
+static void check_link(const struct family *family) {
+  for (int type = ENTRY_INGRESS; is_interface_type(type); type++) {
+    rule("check_link");
+    if (type == ENTRY_TRANSIT) if_ttl(family, NFT_CMP_LT, FIRST_TTL);
+    load_fields(&family->destination, 1);
+    append_interface_name(family->destination.length);
+    if_in(INTERFACES[type]);
+    if_reverse_path(type == ENTRY_INGRESS);
     verdict(NFT_GOTO, "search");
   }
 }
@@ -198,20 +173,46 @@ static void count_found(const struct family *family) {
   count(COUNTER[FOUND]);
 }
 
+static void drop_as_limited(void) {
+  count(COUNTER[LIMITED]);
+  verdict(NF_DROP, NULL);
+}
+
 /* What exceeds a limit is dropped, and TCP sends it again. If kube-proxy got it, a Pod would reset the connection. */
 static void limit_search(const struct family *family, const struct settings *settings) {
-  /* One client gets a quarter, so its flood leaves room for the others. Clients share buckets, which bounds the set. */
-  rule("search");
-  load_fields(&(struct field){NETWORK, family->source.offset, family->client_bytes}, 1);
-  load_hash(family->client_bytes, 1024, settings->seed);
-  if_more_than_each("clients", settings->packets_a_second / 4);
-  count(COUNTER[LIMITED]);
-  verdict(NF_DROP, NULL);
+  uint64_t packets = settings->packets_a_second;
+  const struct rate rates[] = {{NFT_LIMIT_PKTS, packets}, {NFT_LIMIT_PKT_BYTES, packets * BYTES_PER_PACKET}};
+  /* One client gets a quarter, so its flood leaves room for the others. Clients share buckets, which bounds the sets. */
+  for (int i = 0; i < 2; i++) {
+    rule("search");
+    load_fields(&(struct field){NETWORK, family->source.offset, family->client_bytes}, 1);
+    load_hash(family->client_bytes, 1024, settings->seed);
+    if_more_than_each(i ? "client_bytes" : "clients", (struct rate){rates[i].unit, rates[i].per_second / 4});
+    drop_as_limited();
+  }
+  for (int i = 0; i < 2; i++) {
+    rule("search");
+    if_more_than(rates[i]);
+    drop_as_limited();
+  }
+}
 
-  rule("search");
-  if_more_than(settings->packets_a_second);
-  count(COUNTER[LIMITED]);
-  verdict(NF_DROP, NULL);
+/*
+ * A reassembled IPv4 packet counts once, but its copy leaves in fragments as small as those that arrived, down to 8 bytes.
+ * So fragments are limited before reassembly. Those of an IPv6 copy have at least 1,280 bytes, and the byte limit suffices.
+ */
+static void limit_fragments(const struct family *family, const struct settings *settings) {
+  add_hook("before_defrag", NF_INET_PRE_ROUTING, -410);
+  rule("before_defrag");
+  load_fields(&IPV4_FRAGMENT, 1);
+  if_bits(NFT_CMP_NEQ, (uint8_t[]){0x3f, 0xff}, 2); /* More Fragments, and the offset (RFC 791) */
+  load_meta(NFT_META_L4PROTO);
+  if_byte(NFT_CMP_NEQ, IPPROTO_UDP);
+  load_fields(&family->destination, 1);
+  if_in(ICMP_ADDRESSES);
+  if_alive();
+  if_more_than((struct rate){NFT_LIMIT_PKTS, settings->packets_a_second});
+  drop_as_limited();
 }
 
 static void send_by_ttl(const struct family *family, int ttl, const char *map) {
@@ -236,16 +237,20 @@ static void forward_icmp_error(const struct family *family, int hop) {
 /*
  * No other node has the connection. The node at which the packet arrived may have lost its conntrack entry while its Pod
  * still has the socket, so the packet returns there. An invalid packet stays: it may belong to a live connection of this
- * node, which the reset of another Pod would end.
+ * node, which the reset of another Pod would end. A FIN returns in any case, and with a strict conntrack every packet does:
+ * they are invalid wherever there is no entry, and the first node may have an entry that missed the end of its handshake.
  */
-static void return_to_first_node(const struct family *family) {
-  rule("search");
-  if_ttl(family, NFT_CMP_EQ, FIRST_TTL - RETURN_HOP);
-  if_conntrack(NFT_CT_STATE, NEW);
-  load_service(family);
-  load_from_map(ASK[RETURN_HOP]);
-  send_copy();
-  verdict(NFT_GOTO, "copied");
+static void return_to_first_node(const struct family *family, bool loose) {
+  for (int is_fin = 0; is_fin <= loose; is_fin++) {
+    rule("search");
+    if_ttl(family, NFT_CMP_EQ, FIRST_TTL - RETURN_HOP);
+    if (is_fin) if_flags(NFT_CMP_NEQ, FIN);
+    else if (loose) if_conntrack(NFT_CT_STATE, NEW | ESTABLISHED);
+    load_service(family);
+    load_from_map(ASK[RETURN_HOP]);
+    send_copy();
+    verdict(NFT_GOTO, "copied");
+  }
 }
 
 /*
@@ -276,8 +281,12 @@ static void pass_on(const struct family *family, bool loose) {
 
   rule("search");
   if_ttl(family, NFT_CMP_EQ, RETURNED_TTL);
-  if_conntrack(NFT_CT_STATE, NEW);
+  if_conntrack(NFT_CT_STATE, NEW | ESTABLISHED);
   verdict(NFT_GOTO, "unclaimed");
+
+  rule("search");
+  if_ttl(family, NFT_CMP_EQ, RETURNED_TTL);
+  verdict(NF_DROP, NULL);
 
   for (int pass = 0; pass < RETURN_HOP; pass++) {
     forward_icmp_error(family, pass);
@@ -293,7 +302,7 @@ static void pass_on(const struct family *family, bool loose) {
     send_by_ttl(family, FIRST_TTL - pass, ASK[pass]);
     send_by_ttl(family, DOUBTFUL_TTL - pass, ASK[pass]);
   }
-  return_to_first_node(family);
+  return_to_first_node(family, loose);
   drop_doubtful(family, "search");
 
   rule("search");
@@ -353,11 +362,15 @@ void rules_write(const struct family *family, const struct settings *settings) {
   add_hook("output", NF_INET_LOCAL_OUT, 400);        /* after firewalls, too */
   add_hook("input", NF_INET_LOCAL_IN, 90);           /* after firewalls, before source NAT (100) */
   add_hook("postrouting", NF_INET_POST_ROUTING, 90);
-  static const char *const chains[] = {"known", "unknown", "search", "unclaimed", "copied", "unserved"};
+  static const char *const chains[] = {"known",  "unknown",   "check_source", "check_link",
+                                       "search", "unclaimed", "copied", "unserved"};
   for (size_t i = 0; i < sizeof chains / sizeof *chains; i++) add_chain(chains[i]);
 
   sort_packets(family);
+  check_source(family);
+  check_link(family);
   count_found(family);
+  if (family->number == NFPROTO_IPV4) limit_fragments(family, settings);
   limit_search(family, settings);
   pass_on(family, settings->loose);
   reject_the_rest(family);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/* The sets, counters, chains and rules of our table. They are the same for each list: a list only fills the sets. */
+/* The counters, chains and rules of our table. They are the same for each list: a list only fills the sets. */
 #ifndef METALLB_RULES_H
 #define METALLB_RULES_H
 
@@ -19,16 +19,6 @@ struct family {
 };
 
 extern const struct family FAMILY[FAMILIES];
-
-/* Address and port of each entry; the same with the node to ask, for each pass; the addresses of the reject rule. */
-#define SERVICES "services"
-extern const char *const ASK[MOST_PASSES];
-#define REJECTED "rejected"
-/* The same for ICMP errors, by address alone: `nft` could not load a saved rule that looks up the quoted port. */
-#define ICMP_ADDRESSES "icmp_addresses"
-extern const char *const ICMP_TARGETS[MOST_PASSES];
-/* Holds the packet type `host` for a limited time. The rules leave all packets alone when it has expired. */
-#define ALIVE "alive"
 
 /* In the order of the report. */
 enum { FOUND, PASSED, LIMITED, BLOCKED, COUNTERS };

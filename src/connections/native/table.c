@@ -7,6 +7,10 @@
 #include <linux/if_packet.h>
 #include <string.h>
 
+#include "sets.h"
+
+#define MOST_KEY_BYTES (16 + 4 + 16)
+
 static void begin_element(int type, const char *set, const void *key, size_t length) {
   nft_message(type);
   nft_name(NFTA_SET_ELEM_LIST_SET, set);
@@ -15,18 +19,33 @@ static void begin_element(int type, const char *set, const void *key, size_t len
   nft_data(NFTA_SET_ELEM_KEY, key, length);
 }
 
+static const char *find_set(const struct key *key) {
+  if (key->type == ENTRY_SOURCE) return format_source_set(key->prefix_bits);
+  if (key->type == ENTRY_ICMP) return ICMP_ADDRESSES;
+  if (is_interface_type(key->type)) return INTERFACES[key->type];
+  return is_zero(key->port, sizeof key->port) ? REJECTED : SERVICES;
+}
+
+/* A key in the kernel has the address, then a port padded to 4 bytes if there is one, and then so many bytes of `match`. */
+static size_t count_match_bytes(int type, size_t address_bytes) {
+  return type == ENTRY_SOURCE ? address_bytes : is_interface_type(type) ? INTERFACE_NAME_BYTES : 0;
+}
+
+static void write_membership(const char *set, bool wanted, bool written, struct span key) {
+  if (wanted != written) begin_element(wanted ? NFT_MSG_NEWSETELEM : NFT_MSG_DELSETELEM, set, key.bytes, key.length);
+}
+
 /* Adds to the transaction the elements in which `wanted` differs from `written`. */
 static void write_entry(const struct list_entry *entry, size_t length) {
-  uint8_t key[20] = {0};
+  uint8_t key[MOST_KEY_BYTES] = {0};
+  size_t match_at = is_zero(entry->key.port, sizeof entry->key.port) ? length : length + 4;
+  size_t key_length = match_at + count_match_bytes(entry->key.type, length);
   memcpy(key, entry->key.address, length);
   memcpy(key + length, entry->key.port, sizeof entry->key.port);
-  const char *const *maps = entry->key.is_icmp ? ICMP_TARGETS : ASK;
-  size_t key_length = is_zero(entry->key.port, sizeof entry->key.port) ? length : length + 4;
-  if (entry->wanted.listed != entry->written.listed) {
-    int type = entry->wanted.listed ? NFT_MSG_NEWSETELEM : NFT_MSG_DELSETELEM;
-    const char *set = entry->key.is_icmp ? ICMP_ADDRESSES : key_length == length ? REJECTED : SERVICES;
-    begin_element(type, set, key, key_length);
-  }
+  memcpy(key + match_at, entry->key.match, key_length - match_at);
+  write_membership(find_set(&entry->key), entry->wanted.listed, entry->written.listed, (struct span){key, key_length});
+  write_membership(ANY_SOURCE, entry->wanted.any_source, entry->written.any_source, (struct span){key, key_length});
+  const char *const *maps = entry->key.type == ENTRY_ICMP ? ICMP_TARGETS : ASK;
   for (int pass = 0; pass < MOST_PASSES && maps[pass]; pass++) {
     const uint8_t *wanted = entry->wanted.ask[pass], *written = entry->written.ask[pass];
     if (memcmp(wanted, written, length) == 0) continue;
@@ -81,35 +100,67 @@ static int read_fingerprint(const struct table *table, uint64_t *hash) {
   return nft_ask(hear_fingerprint, hash);
 }
 
+/* What the elements of a set stand for, beside the hop of a map, which counts from 0. */
+enum { MEANS_LISTED = -1, MEANS_ANY_SOURCE = -2 };
+
 struct reading {
   struct table *table;
-  int pass; /* of the map; -1 for a set */
-  bool is_icmp;
+  struct key key; /* with the type and the prefix length of all elements of the set */
+  int meaning;
 };
 
 static void hear_elements(struct span attributes, void *context) {
   const struct reading *reading = context;
-  size_t length = reading->table->family->destination.length;
+  size_t length = reading->table->family->destination.length, match_bytes = count_match_bytes(reading->key.type, length);
   struct span elements = nft_find(attributes, NFTA_SET_ELEM_LIST_ELEMENTS), element;
   while (nft_next(&elements, &element) >= 0) {
     struct span bytes = nft_find(nft_find(element, NFTA_SET_ELEM_KEY), NFTA_DATA_VALUE);
     struct span node = nft_find(nft_find(element, NFTA_SET_ELEM_DATA), NFTA_DATA_VALUE);
-    if (bytes.length != length && bytes.length != length + 4) continue;
-    struct key key = {.is_icmp = reading->is_icmp};
+    bool has_port = bytes.length == length + 4 + match_bytes;
+    if (!has_port && bytes.length != length + match_bytes) continue;
+    struct key key = reading->key;
     memcpy(key.address, bytes.bytes, length);
-    if (bytes.length > length) memcpy(key.port, bytes.bytes + length, sizeof key.port);
-    if (bytes.length > length && is_zero(key.port, sizeof key.port)) continue; /* not ours, and no reject rule */
+    if (has_port) memcpy(key.port, bytes.bytes + length, sizeof key.port);
+    if (has_port && is_zero(key.port, sizeof key.port)) continue; /* not ours, and no reject rule */
+    memcpy(key.match, bytes.bytes + bytes.length - match_bytes, match_bytes);
     struct list_entry *entry = list_touch(reading->table->list, &key);
-    if (entry && reading->pass < 0) entry->written.listed = true;
-    else if (entry && node.length == length) memcpy(entry->written.ask[reading->pass], node.bytes, length);
+    if (!entry) continue;
+    if (reading->meaning == MEANS_LISTED) entry->written.listed = true;
+    else if (reading->meaning == MEANS_ANY_SOURCE) entry->written.any_source = true;
+    else if (node.length == length) memcpy(entry->written.ask[reading->meaning], node.bytes, length);
   }
 }
 
-static int read_elements(struct table *table, const char *set, int pass, bool is_icmp) {
+static int dump_set(const struct table *table, const char *set, void (*hear)(struct span, void *), void *context) {
   nft_begin_question(table->family->number);
   nft_message(NFT_MSG_GETSETELEM);
   nft_name(NFTA_SET_ELEM_LIST_SET, set);
-  return nft_ask(hear_elements, &(struct reading){table, pass, is_icmp});
+  return nft_ask(hear, context);
+}
+
+static int read_elements(struct table *table, const char *set, struct key key, int meaning) {
+  return dump_set(table, set, hear_elements, &(struct reading){table, key, meaning});
+}
+
+/* Replaces `written` in all entries by what the kernel has, and touches them. */
+static int read_all_elements(struct table *table) {
+  const struct key port = {.type = ENTRY_PORT}, icmp = {.type = ENTRY_ICMP};
+  list_forget_written(table->list);
+  int error = read_elements(table, SERVICES, port, MEANS_LISTED);
+  if (!error) error = read_elements(table, REJECTED, port, MEANS_LISTED);
+  if (!error) error = read_elements(table, ANY_SOURCE, port, MEANS_ANY_SOURCE);
+  if (!error) error = read_elements(table, ICMP_ADDRESSES, icmp, MEANS_LISTED);
+  for (int pass = 0; pass < MOST_PASSES && !error; pass++) {
+    error = read_elements(table, ASK[pass], port, pass);
+    if (!error && ICMP_TARGETS[pass]) error = read_elements(table, ICMP_TARGETS[pass], icmp, pass);
+  }
+  for (uint8_t type = ENTRY_INGRESS; is_interface_type(type) && !error; type++)
+    error = read_elements(table, INTERFACES[type], (struct key){.type = type}, MEANS_LISTED);
+  for (uint8_t bits = PREFIX_STEP_BITS; bits <= 8 * table->family->source.length && !error; bits += PREFIX_STEP_BITS) {
+    const struct key range = {.type = ENTRY_SOURCE, .prefix_bits = bits};
+    error = read_elements(table, format_source_set(bits), range, MEANS_LISTED);
+  }
+  return error;
 }
 
 static int write_rules(struct table *table, bool anew) {
@@ -126,15 +177,8 @@ static int write_rules(struct table *table, bool anew) {
 static int take_over(struct table *table) {
   int error = write_rules(table, false);
   if (error && write_rules(table, true) != 0) return error; /* sets of another version do not fit our rules */
-  list_forget_written(table->list);
   if ((error = read_fingerprint(table, &table->fingerprint))) return error;
-  for (int pass = 0; pass < MOST_PASSES; pass++) {
-    if ((error = read_elements(table, ASK[pass], pass, false))) return error;
-    if (ICMP_TARGETS[pass] && (error = read_elements(table, ICMP_TARGETS[pass], pass, true))) return error;
-  }
-  if ((error = read_elements(table, SERVICES, -1, false))) return error;
-  if ((error = read_elements(table, ICMP_ADDRESSES, -1, true))) return error;
-  return read_elements(table, REJECTED, -1, false);
+  return read_all_elements(table);
 }
 
 static int write_once(struct table *table, int64_t now_ms, int64_t confirmed_ms) {
@@ -161,6 +205,21 @@ bool table_was_changed(struct table *table) {
   if (!table->sound || (read_fingerprint(table, &hash) == 0 && hash == table->fingerprint)) return false;
   table->sound = false;
   return true;
+}
+
+static void note_any_element(struct span attributes, void *found) {
+  *(bool *)found |= nft_find(attributes, NFTA_SET_ELEM_LIST_ELEMENTS).length > 0;
+}
+
+bool table_elements_were_changed(struct table *table, int64_t now_ms) {
+  if (!table->sound) return false;
+  bool is_alive = false;
+  bool differs = read_all_elements(table) || dump_set(table, ALIVE, note_any_element, &is_alive);
+  differs |= !is_alive && now_ms < table->lives_until_ms;
+  for (const struct list_entry *entry = table->list->touched; entry; entry = entry->next_touched)
+    differs |= memcmp(&entry->wanted, &entry->written, sizeof entry->wanted) != 0;
+  table->sound = !differs;
+  return differs;
 }
 
 static void hear_counter(struct span attributes, void *context) {

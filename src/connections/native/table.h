@@ -23,6 +23,9 @@ int table_write(struct table *table, int64_t now_ms, int64_t confirmed_ms);
 /* Returns whether somebody has deleted or changed the table or its rules. The next write then repairs them. */
 bool table_was_changed(struct table *table);
 
+/* The same for the elements of its sets and maps. This reads all of them. Call it only when the list is written. */
+bool table_elements_were_changed(struct table *table, int64_t now_ms);
+
 /* Adds the table's counters to `sums`. */
 void table_count(const struct table *table, uint64_t sums[COUNTERS]);
 

@@ -7,7 +7,9 @@ import { finderScene, served, UPLINK } from '../../../../test/speaker/finder-sce
 import type { ConnectionList } from '../../../connections/codec.ts'
 import { formatIp, parseIp } from '../../../lib/ip.ts'
 import type { Link } from '../../../lib/net.ts'
+import { formatCidr } from '../../../lib/prefix.ts'
 import { fieldsOf } from '../../../lib/unchecked.ts'
+import { keptBySpeaker } from '../../../model/service.ts'
 
 /** Three nodes, and a Service with Pods on these. The program has not answered yet. */
 async function starting(t: TestContext, pods: readonly number[]) {
@@ -144,6 +146,47 @@ test('Finder forwards in the advertised network, and leaves out a node that woul
   finder.topology.updateOthers([])
   finder.changed()
   assert.equal((await listTargets())?.[0], '172.16.0.2', 'the address stays known while the speaker is away')
+})
+
+test('Finder admits packets on the advertised interface only, and follows its rp_filter', async (t) => {
+  const running = await starting(t, [1, 2])
+  const { objects, links, strictLinks, finder, lists } = running
+  const listTargets = await finishStart(running)
+  const listLinks = async () => {
+    await listTargets()
+    return lists.get('default/web-1')?.finds[0]?.links?.map(({ role, name }) => `${role} ${name}`)
+  }
+  links.replace([UPLINK, { ...UPLINK, index: 3, name: 'ext0', addresses: [{ address: '172.16.0.1', prefixBits: 24 }] }])
+  assert.deepEqual(await listLinks(), ['ingress eth0'])
+  objects.apply(l2('a', { interfaces: ['ext0'] }))
+  assert.deepEqual(await listLinks(), ['ingress ext0', 'transit eth0'])
+  const addresses = (at: number) => [parseIp(`172.16.0.${at}`) ?? assert.fail()]
+  finder.topology.updateOthers(
+    [2, 3].map((at) => ({ name: `node-${at}`, forwarding: { addresses: addresses(at), isStrict: false } })),
+  )
+  assert.deepEqual(await listLinks(), ['asymmetric ext0'])
+  strictLinks.add('ext0')
+  finder.refresh()
+  assert.deepEqual(await listLinks(), ['ingress ext0'])
+  objects.delete('L2Advertisement', 'metallb-system', 'a')
+  objects.apply(bgp('a'), peer('router', { peerAddress: '192.168.1.254' }))
+  assert.deepEqual(await listLinks(), ['ingress eth0'])
+})
+
+test('Finder follows the source ranges of a Service as a speaker keeps it, and reports too many', async (t) => {
+  const running = await starting(t, [2])
+  const listTargets = await finishStart(running)
+  const [service] = served(1, [2])
+  const listRanges = async (loadBalancerSourceRanges: readonly string[]) => {
+    const changed = { ...service, spec: { ...fieldsOf(service.spec), loadBalancerSourceRanges } }
+    running.objects.apply(keptBySpeaker(changed, { keepsPorts: true }))
+    await listTargets()
+    return running.lists.get('default/web-1')?.finds[0]?.sourceRanges?.map(formatCidr)
+  }
+  assert.deepEqual(await listRanges(['192.0.2.0/23']), ['192.0.2.0/24', '192.0.3.0/24'])
+  await listRanges(Array.from({ length: 64 }, (_, at) => `10.${at}.0.0/17`))
+  assert.match(running.finder.limitation ?? '', /^connections to default\/web-1 are forwarded for only some of its/)
+  assert.deepEqual([await listRanges([]), running.finder.limitation], [undefined, null])
 })
 
 const named = (name: string): Link => ({ ...UPLINK, index: 3, name, addresses: [] })

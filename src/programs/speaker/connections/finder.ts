@@ -2,7 +2,7 @@
 /** Follows the speaker's plans, and tells the program `connections` whom to ask and what to reject. */
 import { isDeepStrictEqual } from 'node:util'
 import type { ConnectionRules } from '../../../connections/client.ts'
-import type { ConnectionList } from '../../../connections/codec.ts'
+import type { ConnectionList, ConnectionSearch } from '../../../connections/codec.ts'
 import type { NamePattern } from '../../../l2/scan.ts'
 import { type Clock, within } from '../../../lib/clock.ts'
 import { type Family, parseIp } from '../../../lib/ip.ts'
@@ -10,12 +10,13 @@ import { type Link, type Links, networksOf } from '../../../lib/net.ts'
 import type { Model } from '../../../model/model.ts'
 import { type AnnouncedService, keptPorts } from '../../../model/service.ts'
 import { holdingOf } from '../../../plan/eligibility.ts'
-import { advertisementsOf, planSearch, type ResetRisk } from '../../../plan/search.ts'
+import { advertisementsOf, planSearch, type ResetRisk, type Search } from '../../../plan/search.ts'
 import { NodeSegment } from '../../../plan/segment.ts'
 import type { Site, World } from '../../../plan/world.ts'
 import type { Known } from '../catalog.ts'
 import type { Plans } from '../planner.ts'
 import { AddressHistory } from './address-history.ts'
+import { explainTruncatedSources, listAdmittedLinks, listAdmittedSources } from './admission.ts'
 import { chooseTargets, explainFiltered, type ForwardingTargets } from './forwarding-targets.ts'
 import { findIngressLinks } from './ingress-links.ts'
 import type { Presence } from './presence.ts'
@@ -37,6 +38,9 @@ export type FinderOptions = Readonly<{
   clock: Clock
 }>
 
+/** The interfaces on which the packets of an address arrive, and by which their copies leave. */
+type PacketPath = Pick<ForwardingTargets, 'ingress' | 'egress'>
+
 /** A node without its rules would reset the connections that come with an address, so it waits for them. Not longer than this. */
 const FIRST_RULES_MS = 2000
 const NOTHING: ConnectionList = { finds: [], rejects: [] }
@@ -50,7 +54,7 @@ export class Finder {
   readonly #listeners: (() => void)[] = []
   readonly #watchers: (() => void)[] = []
   readonly #history: AddressHistory
-  /** By Service, why some nodes are left out as forwarding targets. Most Services have no entry. */
+  /** By Service, why some forwarding targets or source ranges are left out. Most Services have no entry. */
   readonly #filtered = new Map<string, string>()
   /** By Service, why forwarding can reset a connection whose conntrack entry was lost. Most Services have no entry. */
   readonly #resetRisks = new Map<string, ResetRisk>()
@@ -103,7 +107,7 @@ export class Finder {
     return this.#around?.found.obstacle ?? null
   }
 
-  /** Why the connections of some Service are not forwarded to some nodes; null if all are. */
+  /** Why the connections of some Service are not all forwarded; null if all are. */
   get limitation(): string | null {
     return this.#filtered.values().next().value ?? null
   }
@@ -133,13 +137,17 @@ export class Finder {
     this.#filtered.delete(service.key)
     this.#resetRisks.delete(service.key)
     if (ports.length === 0) return rules.set(service.key, { finds: [], rejects })
-    const site = { world, node, restsOn, segments: this.#chooseSegments(service, world), answers: l2.announce }
+    const { segments, paths } = this.#chooseSegments(service, world)
+    const site = { world, node, restsOn, segments, answers: l2.announce }
     const { searches, ...history } = planSearch(service, endpoints, { ...site, ...this.#history.get(service.key) })
     this.#history.set(service.key, history)
     for (const { resetRisk } of searches) if (resetRisk) this.#resetRisks.set(service.key, resetRisk)
-    const all = searches.flatMap(({ ip, ask: nodes, returnTo }) => {
-      const ask = (returnTo && nodes.length > 0 ? [...nodes, returnTo] : nodes).map(({ address }) => address)
-      return ports.map(({ port }) => ({ ip, port, ask }))
+    const all = searches.flatMap((search) => {
+      const { family } = search.ip
+      const { ranges, isTruncated } = listAdmittedSources(service.sourceRanges ?? [], family, ports.length)
+      if (isTruncated) this.#filtered.set(service.key, explainTruncatedSources(service.key))
+      const entry = this.#describeEntry(search, paths[family])
+      return ports.map(({ port }) => ({ ...entry, port, sourceRanges: ranges }))
     })
     rules.set(service.key, { finds: all, rejects })
   }
@@ -158,6 +166,18 @@ export class Finder {
     if (this.#phase !== 'planning') return
     this.#phase = 'writing'
     this.written = this.#begin()
+  }
+
+  /** Returns what all ports of an address share: the target of each hop, and the interfaces on which packets are forwarded. */
+  #describeEntry({ ip, ask, returnTo }: Search, path: PacketPath | undefined): Omit<ConnectionSearch, 'port'> {
+    const targets = returnTo && ask.length > 0 ? [...ask, returnTo] : ask
+    const links = listAdmittedLinks({
+      ingress: path?.ingress ?? [],
+      own: path?.egress.get(this.#options.node),
+      egress: targets.map(({ name }) => path?.egress.get(name)),
+      isAsymmetric: (link) => this.topology.isAsymmetric(link),
+    })
+    return { ip, ask: targets.map(({ address }) => address), links }
   }
 
   async #begin(): Promise<void> {
@@ -194,12 +214,13 @@ export class Finder {
   }
 
   /** For each address of the Service, the nodes that this one reaches in the network in which its packets arrive. */
-  #chooseSegments(service: AnnouncedService, world: World): Record<Family, NodeSegment> {
-    const { node } = this.#options
+  #chooseSegments(service: AnnouncedService, world: World) {
+    const { node, excludeInterfaces } = this.#options
+    const paths: Partial<Record<Family, PacketPath>> = {}
     const segments = { ipv4: NO_SEGMENT, ipv6: NO_SEGMENT }
     const around = this.#surroundingsOf(world.model.nodes)
     const held = holdingOf(service, world.model)
-    if (!held.ok) return segments
+    if (!held.ok) return { segments, paths }
     const { l2, bgp } = advertisementsOf(service, held.pool.name, world)
     const links = this.#forwardingLinks
     const { published, defaultLink } = this.topology
@@ -210,6 +231,9 @@ export class Finder {
         this.#targets.get(key) ?? chooseTargets(around[ip.family], ingress, { node, links, published, defaultLink })
       this.#targets.set(key, targets)
       segments[ip.family] = this.#getSegment(targets, world)
+      // Layer 2 announces nothing on an excluded interface.
+      const isAnnounced = (link: string) => bgp.length > 0 || excludeInterfaces.every((one) => link.search(one) < 0)
+      paths[ip.family] = { ingress: targets.ingress.filter(isAnnounced), egress: targets.egress }
       // A node that is known to be outside the Layer 2 network of the address has none of its connections.
       const isOutside = (name: string) => bgp.length === 0 && targets.hasOwnAddress && published.has(name)
       const isSelected = (name: string) => [...l2, ...bgp].some(({ nodes }) => nodes.has(name))
@@ -218,7 +242,7 @@ export class Finder {
       )
       if (missed.length > 0) this.#filtered.set(service.key, explainFiltered(text, missed, targets.ingress))
     }
-    return segments
+    return { segments, paths }
   }
 
   #asksOn(name: string, { model }: World): boolean | undefined {

@@ -32,7 +32,9 @@ export type ForwardingTargets = Readonly<{
   filtered: readonly string[]
   /** The interfaces on which the packets may arrive. */
   ingress: readonly string[]
-  /** There is one such interface, and this node has an address on it that the others know. */
+  /** By node, the interface of this node that leads to its address in `nodes`. For this node, that of its InternalIP. */
+  egress: ReadonlyMap<string, string | undefined>
+  /** There is one ingress interface, and this node has an address on it that the others know. */
   hasOwnAddress: boolean
 }>
 
@@ -90,6 +92,12 @@ export function chooseTargets(
     nodes: reachable.toSorted((a, b) => Number(a.address.bits - b.address.bits)),
     filtered,
     ingress,
+    egress: new Map(
+      [...reachable, ...nodes.filter(({ name }) => name === node)].map(({ name, address }) => [
+        name,
+        onLink(address, links)?.link.name,
+      ]),
+    ),
     hasOwnAddress,
   }
 }

@@ -12,16 +12,18 @@ export type TopologyTrackerOptions = Readonly<{
   excludeInterfaces: readonly NamePattern[]
   /** Reads the settings of this node's kernel. */
   kernel: Readonly<{ isStrict(link: string): boolean; defaultLink(): string | null }>
-  /** Called when `published` or `defaultLink` has changed. */
+  /** Called when `published`, `defaultLink` or an answer of `isAsymmetric` has changed. */
   onChange(): void
 }>
 
 export class TopologyTracker {
   /** By node. An entry stays while the speaker is away, because its node still holds connections. */
   readonly published = new Map<string, ForwardingMetadata>()
-  /** The interface of the IPv4 default route. It is read only where it matters, which is when some filter is strict. */
+  /** The interface of the IPv4 default route. */
   defaultLink: string | null = null
   readonly #options: TopologyTrackerOptions
+  /** Whether rp_filter is strict, only for the interfaces that `isAsymmetric` was called with: Pods add many others. */
+  readonly #strictLinks = new Map<string, boolean>()
 
   constructor(options: TopologyTrackerOptions) {
     this.#options = options
@@ -30,6 +32,14 @@ export class TopologyTracker {
   /** What this node publishes; undefined before the first `updateOwn`. */
   get own(): ForwardingMetadata | undefined {
     return this.published.get(this.#options.node)
+  }
+
+  /** Whether replies to routed clients of the interface leave by another one, and its rp_filter allows that. */
+  isAsymmetric(link: string): boolean {
+    if (this.defaultLink === null || this.defaultLink === link) return false
+    const isStrict = this.#strictLinks.get(link) ?? this.#options.kernel.isStrict(link)
+    this.#strictLinks.set(link, isStrict)
+    return !isStrict
   }
 
   /** Reads the settings of this node again, and forgets deleted Nodes. `links`: those that have an address. */
@@ -42,8 +52,12 @@ export class TopologyTracker {
     const { isStrict } = describeOwnLinks(links, internalIps, kernel.isStrict)
     const hasChanged = this.#store(node, { addresses, isStrict })
     const before = this.defaultLink
-    this.defaultLink = this.published.values().some((one) => one.isStrict) ? kernel.defaultLink() : null
-    if (hasChanged || this.defaultLink !== before) onChange()
+    this.defaultLink = kernel.defaultLink()
+    const hasFilterChanged = this.#strictLinks
+      .entries()
+      .some(([link, wasStrict]) => kernel.isStrict(link) !== wasStrict)
+    if (hasFilterChanged) this.#strictLinks.clear()
+    if (hasChanged || hasFilterChanged || this.defaultLink !== before) onChange()
   }
 
   /** Takes what the other live speakers publish. */

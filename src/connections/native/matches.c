@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "matches.h"
+
+#include <linux/in.h>
+
+#include "sets.h"
+
+const struct field SOURCE_PORT = {NFT_PAYLOAD_TRANSPORT_HEADER, 0, 2}, PORT = {NFT_PAYLOAD_TRANSPORT_HEADER, 2, 2};
+static const struct field FLAGS = {NFT_PAYLOAD_TRANSPORT_HEADER, 13, 1};
+
+void if_conntrack(uint32_t key, uint32_t bits) {
+  load_conntrack(key);
+  if_bits(NFT_CMP_NEQ, &bits, sizeof bits);
+}
+
+void if_tcp(void) {
+  load_meta(NFT_META_L4PROTO);
+  if_byte(NFT_CMP_EQ, IPPROTO_TCP);
+}
+
+void if_icmp(const struct family *family) {
+  load_meta(NFT_META_L4PROTO);
+  if_byte(NFT_CMP_EQ, family->icmp_protocol);
+}
+
+void if_flags(uint32_t comparison, uint8_t flags) {
+  if_tcp();
+  load_fields(&FLAGS, 1);
+  if_bits(comparison, &flags, 1);
+}
+
+void if_ttl(const struct family *family, uint32_t comparison, uint8_t ttl) {
+  load_fields(&family->time_to_live, 1);
+  if_byte(comparison, ttl);
+}
+
+void if_alive(void) {
+  load_meta(NFT_META_PKTTYPE);
+  if_in(ALIVE);
+}
+
+void load_service(const struct family *family) {
+  if_tcp();
+  load_fields((struct field[]){family->destination, PORT}, 2);
+}

@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: Apache-2.0
+/* The conditions that many of our rules share. `comparison` is one of NFT_CMP_*. */
+#ifndef METALLB_MATCHES_H
+#define METALLB_MATCHES_H
+
+#include "rules.h"
+
+extern const struct field SOURCE_PORT, PORT;
+
+/* Holds if any of `bits` is set in the conntrack state or status. */
+void if_conntrack(uint32_t key, uint32_t bits);
+void if_tcp(void);
+void if_icmp(const struct family *family);
+/* Compares these TCP flags with 0: NFT_CMP_NEQ holds if any of them is set. */
+void if_flags(uint32_t comparison, uint8_t flags);
+void if_ttl(const struct family *family, uint32_t comparison, uint8_t ttl);
+/* Holds until the lifetime of the rules is over. */
+void if_alive(void);
+/* Loads the destination address and port of a TCP packet. */
+void load_service(const struct family *family);
+
+#endif

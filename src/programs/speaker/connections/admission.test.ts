@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { PREFIX_STEP_BITS } from '../../../connections/codec.ts'
+import { WIDTH } from '../../../lib/ip.ts'
+import { contains, formatCidr, parseCidr, rangeOf } from '../../../lib/prefix.ts'
+import { listAdmittedLinks, listAdmittedSources, MAX_SOURCE_ENTRIES } from './admission.ts'
+
+type LinkCase = [
+  title: string,
+  ingress: string[],
+  own: string,
+  egress: string[],
+  isAsymmetric: boolean,
+  expected: string,
+]
+const LINK_CASES: readonly LinkCase[] = [
+  ['one network has no transit interface', ['eth0'], 'eth0', ['eth0'], false, 'ingress eth0'],
+  ['the fallback to the InternalIP adds one', ['ext'], 'mgmt', ['mgmt'], false, 'ingress ext,transit mgmt'],
+  ['a copy does not leave the transit network', ['ext'], 'mgmt', ['mgmt', 'ext'], false, 'ingress ext'],
+  ['asymmetric routing is allowed within one network', ['ext'], 'ext', ['ext'], true, 'asymmetric ext'],
+  ['a copy into another network needs the strict check', ['ext'], 'ext', ['ext', 'mgmt'], true, 'ingress ext'],
+  ['a name that nft cannot print is left out', ['a"b', 'eth*', 'x'.repeat(16)], 'mgmt', ['ext'], false, ''],
+]
+for (const [title, ingress, own, egress, isAsymmetric, expected] of LINK_CASES) {
+  test(`listAdmittedLinks: ${title}`, () => {
+    const links = listAdmittedLinks({ ingress, own, egress, isAsymmetric: () => isAsymmetric })
+    assert.equal(links.map(({ role, name }) => `${role} ${name}`).join(), expected)
+  })
+}
+
+test('listAdmittedLinks relaxes the reverse-path check only where every copy stays in the network', () => {
+  const names = ['a', 'b', 'c']
+  const subsets = Array.from({ length: 8 }, (_, bits) => names.filter((__, at) => bits & (1 << at)))
+  for (const [ingress, egress] of subsets.flatMap((one) => subsets.map((other) => [one, other] as const))) {
+    for (const { name, role } of listAdmittedLinks({ ingress, own: 'a', egress, isAsymmetric: () => true })) {
+      assert.ok(role === 'transit' ? name === 'a' : ingress.includes(name))
+      assert.ok(role === 'ingress' || egress.every((link) => link === name))
+    }
+  }
+})
+
+test('listAdmittedSources allows exactly the addresses of a range, for every prefix length', () => {
+  for (const address of ['203.0.113.77', 'a5a5:a5a5:a5a5:a5a5:a5a5:a5a5:a5a5:a5a5']) {
+    const family = address.includes(':') ? 'ipv6' : 'ipv4'
+    for (let length = 1; length <= WIDTH[family]; length++) {
+      const given = parseCidr(`${address}/${length}`) ?? assert.fail()
+      const ranges = listAdmittedSources([` ${address}/${length} `], family, 1).ranges ?? assert.fail()
+      const parts = ranges.map(rangeOf)
+      assert.ok(ranges.every(({ prefixBits }) => prefixBits % PREFIX_STEP_BITS === 0))
+      assert.ok(parts.every(({ last }, at) => contains(given, { family, bits: last }) && last !== parts[at - 1]?.last))
+      const size = parts.reduce((sum, { first, last }) => sum + last - first + 1n, 0n)
+      assert.equal(size, 1n << BigInt(WIDTH[family] - length))
+    }
+  }
+})
+
+const SOURCE_CASES: readonly [title: string, texts: string[], expected: string[] | undefined][] = [
+  ['no ranges allow any source', [], undefined],
+  ['the default prefix allows any source', ['10.0.0.0/8', '0.0.0.0/0'], undefined],
+  ['ranges of the other family allow none', ['::/0'], []],
+  ['malformed ranges allow none', ['', '10.0.0.0', '10.0.0.0/33'], []],
+  ['duplicates count once', ['10.0.0.0/8', '10.1.0.0/8'], ['10.0.0.0/8']],
+]
+for (const [title, texts, expected] of SOURCE_CASES) {
+  test(`listAdmittedSources: ${title}`, () => {
+    assert.deepEqual(listAdmittedSources(texts, 'ipv4', 1).ranges?.map(formatCidr), expected)
+  })
+}
+
+test('listAdmittedSources bounds the entries of a Service, and reports that ranges are left out', () => {
+  const texts = Array.from({ length: 64 }, (_, at) => `10.${at}.0.0/17`)
+  for (const ports of [1, 3, 100]) {
+    const { ranges = [], isTruncated } = listAdmittedSources(texts, 'ipv4', ports)
+    assert.deepEqual([ranges.length, isTruncated], [Math.floor(MAX_SOURCE_ENTRIES / ports), true])
+  }
+})
