@@ -69,13 +69,18 @@ const tellSecond = (changes: Partial<ConnectionSearch> | ((entry: ConnectionSear
     rejects: listOf(2).rejects,
   })
 
+/** Replaces a table that counts the frames for the Service addresses, before reassembly. */
+const buildCountingTable = (name: string, verdict: string) => `table inet ${name}
+  delete table inet ${name}
+  table inet ${name} {
+    chain tally { counter ${verdict}; }
+    chain in { type filter hook prerouting priority -500; ip daddr ${ADDRESSES[0]} goto tally; ip6 daddr ${ADDRESSES[1]} goto tally; }
+  }`
+
 /** Sends the packets, and returns how many frames with them node-2 sends to node-3, which drops them. */
 async function countCopies(host: string, packets: readonly Buffer[]): Promise<number> {
-  const chain = (rules: string) => `chain in { type filter hook prerouting priority -500; ${rules} }`
-  const toService = `ip daddr ${ADDRESSES[0]} goto tally; ip6 daddr ${ADDRESSES[1]} goto tally;`
-  const reset = (table: string) => `table inet ${table}\ndelete table inet ${table}\ntable inet ${table}`
-  await nft('node-2', `${reset('arrived')} { chain tally { counter; }; ${chain(toService)}; }`)
-  await nft('node-3', `${reset('copies')} { chain tally { counter drop; }; ${chain(toService)}; }`)
+  await nft('node-2', buildCountingTable('arrived', 'accept'))
+  await nft('node-3', buildCountingTable('copies', 'drop'))
   await sendFrom(host, packets)
   await eventually(
     'node-2 has got all packets',
@@ -138,15 +143,16 @@ const restrictPort80 = ({ ip, port }: ConnectionSearch) => ({
   sourceRanges: port === 80 ? RANGES.filter(({ family }) => family === ip.family) : undefined,
 })
 
+const buildSegments = (sources: readonly string[], port: number, ttls: readonly number[]) =>
+  sources.flatMap((source) => ttls.map((ttl) => buildSegment({ source, port, ttl })))
+
 test('only segments from the source ranges of their port are forwarded, and ICMP errors from any router', async () => {
   await tellSecond(restrictPort80)
   const allowed = ['198.51.100.16', '198.51.100.31', '203.0.113.9', '79.1.2.3', 'fd01:0:0:1f::1', 'fd03::9']
   const denied = ['198.51.100.15', '198.51.100.32', '203.0.113.8', '80.0.0.1', 'fd01:0:0:20::', 'fd03::8']
-  const build = (sources: readonly string[], port: number, ttls: readonly number[]) =>
-    sources.flatMap((source) => ttls.map((ttl) => buildSegment({ source, port, ttl })))
-  assert.equal(await countCopies('router', build(allowed, 80, SEARCHED_TTLS)), 24)
-  assert.equal(await countCopies('router', build(denied, 80, ALL_TTLS)), 0)
-  assert.equal(await countCopies('router', build(denied, 81, [64])), 6)
+  assert.equal(await countCopies('router', buildSegments(allowed, 80, SEARCHED_TTLS)), 24)
+  assert.equal(await countCopies('router', buildSegments(denied, 80, ALL_TTLS)), 0)
+  assert.equal(await countCopies('router', buildSegments(denied, 81, [64])), 6)
   assert.equal(
     await countCopies(
       'router',

@@ -160,9 +160,11 @@ test('Finder admits packets on the advertised interface only, and follows its rp
   assert.deepEqual(await listLinks(), ['ingress eth0'])
   objects.apply(l2('a', { interfaces: ['ext0'] }))
   assert.deepEqual(await listLinks(), ['ingress ext0', 'transit eth0'])
-  const addresses = (at: number) => [parseIp(`172.16.0.${at}`) ?? assert.fail()]
   finder.topology.updateOthers(
-    [2, 3].map((at) => ({ name: `node-${at}`, forwarding: { addresses: addresses(at), isStrict: false } })),
+    [2, 3].map((at) => ({
+      name: `node-${at}`,
+      forwarding: { addresses: [parseIp(`172.16.0.${at}`) ?? assert.fail()], isStrict: false },
+    })),
   )
   assert.deepEqual(await listLinks(), ['asymmetric ext0'])
   strictLinks.add('ext0')
