@@ -2,8 +2,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Cluster } from '../../test/ipam/cluster.ts'
-import { asks, dual, holds, pool, ports, service } from '../../test/ipam/objects.ts'
+import { asks, dual, holds, pool, ports, reservation, service } from '../../test/ipam/objects.ts'
 import { MOST_KEPT } from './notes.ts'
+import { takenAddresses } from './taken.ts'
 
 const HOUR = 3_600_000
 const keeping = (addresses = '192.0.2.1-192.0.2.3') => pool('p', addresses, { keepMs: HOUR })
@@ -127,9 +128,9 @@ test('kept: a shared address is kept with its ports and its sharing key', () => 
   assert.deepEqual([...cluster.ledger.holdersOf('192.0.2.1')].toSorted(), ['bank/fits', 'shop/tcp', 'shop/udp'])
 })
 
-test('kept: an address in the status of another Service is not taken back, and a Warning says so', () => {
+test('kept: an address in the status of another Service of the namespace is not taken back, and a Warning says so', () => {
   const cluster = afterDeletion()
-  cluster.foreign(service('bank/gateway', holds('192.0.2.1')))
+  cluster.foreign(service('shop/gateway', holds('192.0.2.1')))
   cluster.apply(service('shop/web'))
   assert.equal(addressOf(cluster, 'shop/web'), '192.0.2.2')
   assert.match(
@@ -212,4 +213,59 @@ test('kept: a Service that comes back with another sharing key does not blame th
   assert.deepEqual(said(cluster, 'keptAddressGivenUp'), [
     '192.0.2.1 is no longer kept for shop/udp: both Services had the address, and can no longer share it',
   ])
+})
+
+/** Creates and deletes these Services in their order. All of them exist together, so each gets another address. */
+function retain(cluster: Cluster, keys: readonly string[]): void {
+  for (const key of keys) cluster.apply(service(key))
+  for (const key of keys) cluster.delete(key)
+}
+
+const isRetained = (cluster: Cluster, key: string) => cluster.ledger.promises.noteOf(key)?.state === 'Kept'
+
+test('allocate: a full pool reassigns an address of the same namespace, or else of the namespace that retains most', () => {
+  const keys = ['bank/a', 'big/a', 'big/b', 'big/c', 'shop/a']
+  const cluster = new Cluster([keeping('192.0.2.1-192.0.2.5')])
+  retain(cluster, keys)
+  const lost = ['shop/x', 'shop/y', 'shop/z', 'shop/last'].map((key) => {
+    const before = keys.filter((one) => isRetained(cluster, one))
+    cluster.apply(service(key))
+    return before.filter((one) => !isRetained(cluster, one)).join()
+  })
+  assert.deepEqual(lost, ['shop/a', 'big/a', 'big/b', 'bank/a'])
+})
+
+for (const [requester, loser] of [
+  ['shop/x', 'shop/a'],
+  ['other/x', 'big/a'],
+] as const) {
+  test(`allocate: of several full pools, ${requester} gets the retained address of ${loser}`, () => {
+    const ranges = ['192.0.2.1/32', '192.0.2.2/31', '192.0.2.4/32']
+    const cluster = new Cluster(ranges.map((range, index) => pool(`p${index}`, range, { keepMs: HOUR })))
+    const keys = ['bank/a', 'big/a', 'big/b', 'shop/a']
+    retain(cluster, keys)
+    cluster.apply(service(requester))
+    assert.deepEqual(
+      keys.filter((key) => !isRetained(cluster, key)),
+      [loser],
+    )
+  })
+}
+
+test('Notes: namespaces that reach the total limit push out no address of another one, and leave room for a new one', () => {
+  const cluster = afterDeletion([keeping('10.0.0.0/8')])
+  for (let count = 0; count < MOST_KEPT.inAll + 500; count++) retain(cluster, [`greedy${count % 25}/s${count}`])
+  retain(cluster, ['bank/web'])
+  assert.deepEqual([isRetained(cluster, 'shop/web'), isRetained(cluster, 'bank/web')], [true, true])
+  for (let count = 0; count < 1100; count++) retain(cluster, [`preview${count}/web`])
+  assert.equal(cluster.ledger.fill('p', 'ipv4').kept, MOST_KEPT.inAll)
+  assert.equal(isRetained(cluster, 'shop/web'), true)
+})
+
+test('allocate: a sharing key does not give the reserved address of a name server to another namespace', () => {
+  const cluster = new Cluster([keeping()], [sharer('shop/dns', 'UDP/53')])
+  cluster.reserve(reservation('dns', '192.0.2.1', { namespaces: ['shop'] }))
+  cluster.ledger.setTaken(takenAddresses(null, [{ prefix: '192.0.2.0/24', nameServers: ['192.0.2.1'] }]))
+  cluster.apply(sharer('tenant/dns', 'TCP/53'))
+  assert.equal(addressOf(cluster, 'tenant/dns'), '192.0.2.2')
 })

@@ -28,6 +28,8 @@ export class MemoryObjects {
   faults = 0
   /** While it is not resolved, writes wait for it. */
   gate: Promise<void> = Promise.resolve()
+  /** Status writes for which this returns true fail, and the writer retries them. */
+  failsWrite: (write: StatusWrite) => boolean = () => false
   readonly #listeners = new Set<ObjectListener>()
   /** Null: objects have no resourceVersion, as in files. */
   #version: number | null
@@ -82,6 +84,7 @@ export class MemoryObjects {
 
   async #writeStatus(write: StatusWrite): Promise<WriteOutcome> {
     await this.#admitWrite()
+    if (this.failsWrite(write)) throw new Fault({ code: 'unavailable' }, 'the API server refuses this write')
     const { kind, namespace, name } = write.object
     const before =
       this.objects.get(keyOf(kind, namespace, name)) ?? (this.#version === null ? undefined : madeByWriting(write))

@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Random histories in which three tenants compete for a small pool: they create and delete Services, request addresses, and have
+ * addresses written into statuses, while the wall clock jumps and leaders change. The model counts real time and nothing else.
+ */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { ControllerFixture, GATEWAY, HOUR_MS } from '../../../test/ipam/controller-fixture.ts'
+
+const POOL_SIZE = 7
+const ADDRESSES = Array.from({ length: POOL_SIZE }, (_, index) => `192.0.2.${index + 1}`)
+const RESERVED = { address: '192.0.2.3', service: 'a/s0' }
+const NAMESPACES = ['a', 'b', 'c']
+const SERVICES = NAMESPACES.flatMap((namespace) => [0, 1, 2, 3, 4].map((index) => `${namespace}/s${index}`))
+const KEEP_MS = 24 * HOUR_MS
+
+const parseNamespace = (key: string) => key.split('/')[0] ?? ''
+type Coverage = Record<'returned' | 'ownReassigned' | 'foreignReassigned' | 'statusIgnored', number>
+
+class History {
+  readonly #cluster = new ControllerFixture(POOL_SIZE)
+  /** What each deleted Service may count on, until a time on the monotonic clock. */
+  readonly #expected = new Map<string, Readonly<{ address: string; untilMs: number }>>()
+  readonly #steps: string[] = []
+  readonly #coverage: Coverage
+  #state: number
+
+  constructor(seed: number, coverage: Coverage) {
+    this.#state = Math.imul(seed, 0x9e3779b1)
+    this.#coverage = coverage
+    this.#steps.push(`seed ${seed}`)
+  }
+
+  async run(): Promise<void> {
+    const cluster = this.#cluster
+    await cluster.startSpeaker()
+    await cluster.reserve('door', { addresses: [RESERVED.address], service: RESERVED.service })
+    await cluster.start()
+    for (let step = 0; step < 60; step++) {
+      await this.#step()
+      const retained = this.#readRetained()
+      for (const [key, { address, untilMs }] of this.#expected)
+        this.#check(untilMs <= cluster.clock.monotonicMs() || retained.get(address) === key, `${key} lost ${address}`)
+    }
+    await cluster.advance(KEEP_MS + 1000)
+    this.#check(this.#readRetained().size === 0, 'an address is retained for longer than keepFor')
+    await cluster.stop()
+  }
+
+  async #step(): Promise<void> {
+    const cluster = this.#cluster
+    const [key, address] = [this.#pick(SERVICES), this.#pick(ADDRESSES)]
+    const existing = SERVICES.filter((one) => cluster.findService(one))
+    const action = this.#pick('create create create delete delete request gateway status wait jump restart'.split(' '))
+    const target = existing.length > 0 && ['delete', 'status'].includes(action) ? this.#pick(existing) : key
+    this.#steps.push(`${action} ${target} ${address}`)
+    if (action === 'wait') await cluster.advance(this.#pick([1, 7]) * HOUR_MS)
+    else if (action === 'jump') cluster.clock.stepWall(this.#pick([-2, 2]) * KEEP_MS)
+    else if (action === 'restart') await cluster.start()
+    else if (action === 'gateway') await this.#writeGateway(`${parseNamespace(key)}/gateway`, address)
+    else if (action === 'delete') await this.#delete(target)
+    else if (action === 'status' && !existing.some((one) => cluster.readAddress(one) === address))
+      await this.#apply(target, { address })
+    else if (!existing.includes(key))
+      await this.#apply(key, action === 'request' ? { spec: { loadBalancerIP: address } } : {})
+  }
+
+  async #delete(key: string): Promise<void> {
+    const address = this.#cluster.readAddress(key)
+    await this.#cluster.delete(key)
+    if (address !== '' && address !== RESERVED.address)
+      this.#expected.set(key, { address, untilMs: this.#cluster.clock.monotonicMs() + KEEP_MS })
+  }
+
+  async #writeGateway(key: string, address: string): Promise<void> {
+    const owner = address === RESERVED.address ? RESERVED.service : this.#readRetained().get(address)
+    await this.#cluster.apply(key, { spec: GATEWAY, address })
+    if (owner !== undefined && (address === RESERVED.address || parseNamespace(owner) !== parseNamespace(key))) {
+      this.#check(!this.#cluster.isAnnounced(key), `${address} of ${owner} is announced for ${key}`)
+      if (!this.#cluster.findService(owner)) {
+        await this.#apply(owner, {})
+        this.#check(this.#cluster.readAddress(owner) === address, `${key} keeps ${owner} from ${address}`)
+      }
+      this.#coverage.statusIgnored++
+    }
+    await this.#cluster.delete(key)
+  }
+
+  async #apply(key: string, fields: Parameters<ControllerFixture['apply']>[1] & {}): Promise<void> {
+    const cluster = this.#cluster
+    const retained = this.#readRetained()
+    const used = [RESERVED.address, ...SERVICES.filter((one) => one !== key).map((one) => cluster.readAddress(one))]
+    const isFull = ADDRESSES.every((one) => used.includes(one) || retained.has(one))
+    const had = cluster.readAddress(key)
+    await cluster.apply(key, fields)
+    const address = cluster.readAddress(key)
+    // A Service that waits would get an address in a later step, unchecked.
+    if (address === '') return await cluster.delete(key)
+    this.#expected.delete(key)
+    this.#check(address !== RESERVED.address || key === RESERVED.service, `${key} got the reserved address`)
+    const owner = address === had ? undefined : retained.get(address)
+    if (owner === undefined) return
+    this.#expected.delete(owner)
+    if (owner === key) return void this.#coverage.returned++
+    const isOwn = parseNamespace(owner) === parseNamespace(key)
+    if (isOwn && Object.keys(fields).length > 0) return
+    const count = (namespace: string) =>
+      [...retained.values()].filter((one) => parseNamespace(one) === namespace).length
+    const isNext =
+      count(parseNamespace(key)) === 0 && count(parseNamespace(owner)) === Math.max(...NAMESPACES.map(count))
+    this.#check(isFull && !fields.spec && (isOwn || isNext), `${key} got ${address} of ${owner}`)
+    this.#coverage[isOwn ? 'ownReassigned' : 'foreignReassigned']++
+  }
+
+  /** The Service for which each address is retained, according to the API server. */
+  #readRetained(): ReadonlyMap<string, string> {
+    const statuses = SERVICES.map((key) => this.#cluster.readStatus(`service.${key.replace('/', '.')}`))
+    const retained = statuses.filter(({ state }) => state === 'Kept')
+    return new Map(retained.map(({ addresses, service }) => [String(addresses), String(service)]))
+  }
+
+  #check(isTrue: boolean, message: string): void {
+    if (!isTrue) assert.fail(`${message}:\n${this.#steps.join('\n')}`)
+  }
+
+  #pick<T>(choices: readonly T[]): T {
+    this.#state = (Math.imul(this.#state, 1664525) + 1013904223) >>> 0
+    return choices[(this.#state >>> 12) % choices.length] ?? assert.fail('there is no choice')
+  }
+}
+
+test('Controller: in random histories, another namespace gets a retained address only from a full pool, and never a reserved one', async (context) => {
+  const coverage = { returned: 0, ownReassigned: 0, foreignReassigned: 0, statusIgnored: 0 }
+  for (let seed = 1; seed <= Number(process.env['FUZZ_RUNS'] ?? 30); seed++) await new History(seed, coverage).run()
+  context.diagnostic(JSON.stringify(coverage))
+  for (const [what, count] of Object.entries(coverage)) assert.ok(count >= 10, `only ${count} times ${what}`)
+})

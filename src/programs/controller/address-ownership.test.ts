@@ -1,0 +1,194 @@
+// SPDX-License-Identifier: Apache-2.0
+/** A reserved or retained address goes only to its owner, and an outdated reservation changes no address. */
+import assert from 'node:assert/strict'
+import { type TestContext, test } from 'node:test'
+import { ControllerFixture, GATEWAY, HOUR_MS } from '../../../test/ipam/controller-fixture.ts'
+import { BINDS } from '../../model/reservation.ts'
+import { holdingOf } from './holding.ts'
+
+const FIRST = '192.0.2.1'
+
+async function startCluster(context: TestContext): Promise<ControllerFixture> {
+  const cluster = new ControllerFixture()
+  context.after(() => cluster.stop())
+  await cluster.startSpeaker()
+  await cluster.start()
+  return cluster
+}
+
+async function retainFirst(cluster: ControllerFixture): Promise<void> {
+  await cluster.apply('bank/web')
+  await cluster.delete('bank/web')
+}
+
+const CLAIMS: Readonly<Record<string, (cluster: ControllerFixture) => Promise<void>>> = {
+  'reserved for a Service': (cluster) => cluster.reserve('door', { addresses: [FIRST], service: 'bank/web' }),
+  'reserved for a namespace': (cluster) => cluster.reserve('door', { addresses: [FIRST], namespaces: ['bank'] }),
+  'reserved from a pool': (cluster) => cluster.reserve('door', { pool: 'p', service: 'bank/web' }),
+  retained: retainFirst,
+}
+
+for (const [name, claim] of Object.entries(CLAIMS)) {
+  test(`Controller: an address that is ${name} is not honoured in the status of another tenant's Gateway`, async (context) => {
+    const cluster = await startCluster(context)
+    await claim(cluster)
+    await cluster.apply('tenant/gateway', { spec: GATEWAY, address: FIRST })
+    assert.equal(cluster.isAnnounced('tenant/gateway'), false)
+    assert.ok(cluster.api.eventWrites.some(({ reason }) => reason === 'addressNotOwned'))
+    await cluster.start()
+    await cluster.apply('bank/web', { spec: { loadBalancerIP: FIRST } })
+    assert.equal(cluster.readAddress('bank/web'), FIRST)
+  })
+
+  test(`Controller: an address that is ${name} is removed from the status of another tenant's Service`, async (context) => {
+    const cluster = await startCluster(context)
+    await claim(cluster)
+    await cluster.apply('tenant/web')
+    await cluster.apply('tenant/web', { address: FIRST })
+    assert.equal(cluster.readAddress('tenant/web'), '192.0.2.2')
+  })
+
+  test(`Catalog: an address that is ${name} is announced for its owner's Gateway`, async (context) => {
+    const cluster = await startCluster(context)
+    await claim(cluster)
+    await cluster.apply('bank/web', { spec: GATEWAY, address: FIRST })
+    assert.equal(cluster.isAnnounced('bank/web'), true)
+  })
+}
+
+test('Catalog: the address of a Service that is deleted while no controller runs is not announced for a Gateway', async (context) => {
+  const cluster = await startCluster(context)
+  await cluster.apply('bank/web')
+  await cluster.stop()
+  await cluster.delete('bank/web')
+  await cluster.apply('tenant/gateway', { spec: GATEWAY, address: FIRST })
+  assert.equal(cluster.isAnnounced('tenant/gateway'), false)
+  await cluster.start()
+  await cluster.advance(24 * HOUR_MS)
+  assert.equal(cluster.isAnnounced('tenant/gateway'), true)
+})
+
+const isRetained = (cluster: ControllerFixture) => cluster.readStatus('service.bank.web')['state'] === 'Kept'
+
+/** Hours by which the wall clock is set before the deletion, after it, and after the optional restart. */
+const JUMPS = [
+  ['forward and back', [0, 48, -48], false],
+  ['forward for good', [0, 48, 0], false],
+  ['back for good', [0, -48, 0], false],
+  ['forward, and another leader starts', [0, 48, 0], true],
+  ['forward, another leader starts, and back', [0, 4800, -4800], true],
+  ['forward by less than keepFor, another leader starts, and back', [0, 23, -23], true],
+  ['back before the deletion, and is right under the next leader', [-48, 48, 0], true],
+  ['forward before the deletion, and is right under the next leader', [4800, -4800, 0], true],
+] as const
+
+for (const [name, [before, after, last], restarts] of JUMPS) {
+  test(`Controller: an address is retained for keepFor when the clock jumps ${name}`, async (context) => {
+    const cluster = await startCluster(context)
+    cluster.clock.stepWall(before * HOUR_MS)
+    await retainFirst(cluster)
+    cluster.clock.stepWall(after * HOUR_MS)
+    await (restarts ? cluster.start() : cluster.apply('other/any', { spec: { type: 'ClusterIP' } }))
+    cluster.clock.stepWall(last * HOUR_MS)
+    await cluster.advance(24 * HOUR_MS - 1000)
+    assert.equal(isRetained(cluster), true)
+    await cluster.advance(2000)
+    assert.equal(isRetained(cluster), false)
+    assert.match(cluster.logLines.join(), /192.0.2.1 is no longer kept for bank\/web: keepFor has passed/)
+    assert.match(cluster.logLines.join(), /the system clock jumped/)
+  })
+}
+
+test('Controller: a restart does not extend keepFor', async (context) => {
+  const cluster = await startCluster(context)
+  await retainFirst(cluster)
+  await cluster.advance(20 * HOUR_MS)
+  await cluster.start()
+  await cluster.advance(4 * HOUR_MS + 1000)
+  assert.equal(isRetained(cluster), false)
+})
+
+const MOVE = { addresses: [FIRST], service: 'shop/new', takeFrom: 'shop/old', namespaces: ['shop'] }
+const readMoved = (cluster: ControllerFixture) => ['shop/old', 'shop/new'].map((key) => cluster.readAddress(key))
+
+/** Completes a move, which another load balancer then undoes while no controller runs. */
+async function moveAndUndo(cluster: ControllerFixture, oldAddress: string): Promise<void> {
+  await cluster.apply('shop/old')
+  await cluster.apply('shop/new')
+  await cluster.reserve('moved', MOVE)
+  assert.equal(cluster.readAddress('shop/new'), FIRST)
+  await cluster.stop()
+  await cluster.apply('shop/new', { address: '192.0.2.8' })
+  await cluster.apply('shop/old', { address: oldAddress })
+}
+
+for (const oldAddress of [FIRST, '192.0.2.7']) {
+  test(`Controller: a completed move does not run again when its source has ${oldAddress}`, async (context) => {
+    const cluster = await startCluster(context)
+    await moveAndUndo(cluster, oldAddress)
+    for (let restart = 0; restart < 2; restart++) {
+      await cluster.start()
+      assert.deepEqual(readMoved(cluster), [oldAddress, '192.0.2.8'])
+    }
+    assert.match(String(cluster.readStatus('moved')['message']), /^shop\/new cannot have the address/)
+  })
+}
+
+test('Controller: a completed move runs again when the administrator orders it again', async (context) => {
+  const cluster = await startCluster(context)
+  await moveAndUndo(cluster, FIRST)
+  await cluster.start()
+  await cluster.reserve('moved', MOVE, { movedFrom: '', movedTo: '' })
+  assert.equal(cluster.readAddress('shop/new'), FIRST)
+  assert.notEqual(cluster.readAddress('shop/old'), FIRST)
+})
+
+for (const unwritten of ['old', 'new']) {
+  test(`Controller: a move is not recorded as completed before the ${unwritten} Service is written`, async (context) => {
+    const cluster = await startCluster(context)
+    await cluster.apply('shop/old')
+    await cluster.apply('shop/new')
+    const before = cluster.findService(`shop/${unwritten}`)
+    const written = cluster.api.statusWrites.length
+    cluster.api.failsWrite = ({ object }) => object.name === unwritten
+    void cluster.reserve('moved', MOVE)
+    await cluster.clock.advance(1)
+    assert.equal(cluster.findService(`shop/${unwritten}`), before)
+    assert.ok(cluster.api.statusWrites.length > written)
+    assert.equal(cluster.readStatus('moved')['movedTo'], '')
+    cluster.api.failsWrite = () => false
+    await cluster.advance(60_000)
+    assert.equal(cluster.readStatus('moved')['movedTo'], 'shop/new')
+  })
+}
+
+test('Controller: a bound Service keeps the other address that it got while no controller ran', async (context) => {
+  const cluster = await startCluster(context)
+  const annotations = { [BINDS]: 'door' }
+  await cluster.reserve('door', { addresses: [FIRST], namespaces: ['shop'] })
+  await cluster.apply('shop/front', { annotations })
+  await cluster.stop()
+  await cluster.delete('shop/front')
+  await cluster.apply('shop/front', { annotations, address: '192.0.2.5' })
+  for (let restart = 0; restart < 2; restart++) {
+    await cluster.start()
+    assert.equal(cluster.readAddress('shop/front'), '192.0.2.5')
+  }
+  const { condition } = holdingOf(cluster.findService('shop/front') ?? assert.fail())
+  assert.match(condition?.message ?? '', /^AddressReservation door is out of date/)
+  await cluster.apply('shop/front', { annotations, spec: { loadBalancerIP: FIRST } })
+  assert.equal(cluster.readAddress('shop/front'), FIRST)
+})
+
+test('Controller: a Service keeps a reserved or retained address that it got while no controller ran', async (context) => {
+  const cluster = await startCluster(context)
+  await retainFirst(cluster)
+  await cluster.reserve('door', { addresses: ['192.0.2.2'], service: 'bank/front' })
+  await cluster.stop()
+  await cluster.apply('other/one', { address: FIRST })
+  await cluster.apply('other/two', { address: '192.0.2.2' })
+  await cluster.start()
+  for (const key of ['bank/web', 'bank/front']) await cluster.apply(key)
+  await cluster.apply('other/two', { spec: { ports: [{ port: 81 }] } })
+  assert.deepEqual([cluster.readAddress('other/one'), cluster.readAddress('other/two')], [FIRST, '192.0.2.2'])
+})

@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+/** A real controller and a speaker's Service cache on an in-memory API server, in simulated time. */
+
+import { createLog } from '../../src/lib/log.ts'
+import { type KubeObject, keyOf, RESERVATION } from '../../src/lib/object.ts'
+import { type Fields, fieldsOf } from '../../src/lib/unchecked.ts'
+import { PoolIndex } from '../../src/model/pool-index.ts'
+import { Controller } from '../../src/programs/controller/controller.ts'
+import { holdingOf } from '../../src/programs/controller/holding.ts'
+import { Catalog } from '../../src/programs/speaker/catalog.ts'
+import { pool } from '../model/objects.ts'
+import { SimClock } from '../sim/clock.ts'
+import { MemoryObjects } from '../sim/memory-objects.ts'
+import { pool as parsedPool } from './objects.ts'
+
+export const HOUR_MS = 3_600_000
+export const GATEWAY = { loadBalancerClass: 'example.com/gateway' } as const
+const NAMESPACE = 'metallb-system'
+
+/** The pool has `size` addresses from 192.0.2.1 on, retains them for 24 hours, and lists the class of GATEWAY. */
+export class ControllerFixture {
+  readonly api = new MemoryObjects({ versioned: true })
+  readonly clock = new SimClock()
+  readonly logLines: string[] = []
+  readonly #catalog = new Catalog({ classes: [], namespace: NAMESPACE })
+  #controller: Controller | null = null
+
+  constructor(size = 9) {
+    const [range, announceClasses] = [`192.0.2.1-192.0.2.${size}`, [GATEWAY.loadBalancerClass]]
+    this.api.apply(pool('p', [range], { keepFor: '24h', announceClasses }))
+    this.#catalog.setPools(new PoolIndex([parsedPool('p', range, { announceClasses })]))
+  }
+
+  /** Starts a controller in place of the previous one. */
+  async start(): Promise<void> {
+    await this.stop()
+    const [client, log] = [this.api.open(), createLog('info', (line) => this.logLines.push(line))]
+    const common = { log, clock: this.clock, namespace: NAMESPACE, classes: [], fillDefaults: true }
+    this.#controller = new Controller({ ...common, source: client, sink: client })
+    await this.#controller.start()
+  }
+
+  /** Lets the speaker's cache follow the API server. */
+  startSpeaker(): Promise<void> {
+    return this.api.open().start({
+      onEvents: (events) => {
+        for (const event of events) this.#catalog.apply(event)
+      },
+      onProblems: () => {},
+    })
+  }
+
+  async stop(): Promise<void> {
+    await this.#controller?.stop()
+    this.#controller = null
+  }
+
+  async settle(): Promise<void> {
+    await this.#controller?.settled()
+  }
+
+  /** Applies a Service (`namespace/name`). With `address`, another program writes that into its status. */
+  apply(key: string, { spec = {}, annotations = {}, address }: ServiceFields = {}): Promise<void> {
+    const [namespace = '', name = ''] = key.split('/')
+    this.api.apply({
+      apiVersion: 'v1',
+      kind: 'Service',
+      metadata: { name, namespace, labels: {}, annotations },
+      spec: { type: 'LoadBalancer', ports: [{ port: 80 }], ...spec },
+      ...(address !== undefined && { status: { loadBalancer: { ingress: [{ ip: address }] } } }),
+    })
+    return this.settle()
+  }
+
+  delete(key: string): Promise<void> {
+    const [namespace = '', name = ''] = key.split('/')
+    this.api.delete('Service', namespace, name)
+    return this.settle()
+  }
+
+  /** Applies an AddressReservation. The fields of `status` are merged into its status. */
+  reserve(name: string, spec: object, status?: Fields): Promise<void> {
+    this.api.apply({
+      apiVersion: 'ipam.metallb.io/v1alpha1',
+      kind: RESERVATION,
+      metadata: { name, namespace: NAMESPACE, labels: {}, annotations: {} },
+      spec,
+      ...(status && { status: { ...this.readStatus(name), ...status } }),
+    })
+    return this.settle()
+  }
+
+  async advance(byMs: number): Promise<void> {
+    await this.clock.advance(byMs)
+    await this.settle()
+  }
+
+  /** The status of an AddressReservation. */
+  readStatus(name: string): Fields {
+    return fieldsOf(this.api.objects.get(keyOf(RESERVATION, NAMESPACE, name))?.['status'])
+  }
+
+  findService(key: string): KubeObject | undefined {
+    return this.api.objects.get(`Service/${key}`)
+  }
+
+  /** The addresses in the status of a Service, separated by commas. */
+  readAddress(key: string): string {
+    const service = this.findService(key)
+    return service ? holdingOf(service).ips.join() : ''
+  }
+
+  /** Whether a speaker would announce an address for the Service. Call `startSpeaker` first. */
+  isAnnounced(key: string): boolean {
+    return (this.#catalog.get(key)?.service.ingress.length ?? 0) > 0
+  }
+}
+
+type ServiceFields = Readonly<{ spec?: object; annotations?: Record<string, string>; address?: string }>
