@@ -159,12 +159,25 @@ spec:
                 description: The selector of a Service that shared the address with
                   externalTrafficPolicy Local.
                 type: string
+              boundServices:
+                description: The Services that got the address through this reservation.
+                  If one of them has another address later, it keeps that one.
+                items:
+                  type: string
+                type: array
               keepSeconds:
                 description: How long the address is kept for a deleted Service.
                 format: int64
                 type: integer
               message:
                 description: What is wrong, or until when the address is kept.
+                type: string
+              movedFrom:
+                description: The spec.takeFrom of the last completed move. A completed
+                  move never runs again.
+                type: string
+              movedTo:
+                description: The spec.service of the last completed move.
                 type: string
               ports:
                 description: The ports of a Service that shared the address.
@@ -2557,6 +2570,10 @@ rules:
   - apiGroups: [metallb.io]
     resources: [servicel2statuses, servicebgpstatuses, bgpsessionstates]
     verbs: [list, watch, create, delete]
+  # A reserved or retained address is not announced for another tenant's Gateway.
+  - apiGroups: [ipam.metallb.io]
+    resources: [addressreservations]
+    verbs: [list, watch]
   - apiGroups: [metallb.io]
     resources: [configurationstates]
     verbs: [watch]

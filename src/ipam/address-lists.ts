@@ -29,6 +29,15 @@ export class AddressLists {
     return [...(this.#byAddress.get(address) ?? [])]
   }
 
+  /** The list of a Service. */
+  get(service: string): readonly string[] {
+    return this.#byService.get(service) ?? []
+  }
+
+  has(service: string, address: string): boolean {
+    return this.#byAddress.get(address)?.has(service) ?? false
+  }
+
   /** Replaces the list of a Service. */
   set(service: string, addresses: readonly string[]): ListChange {
     const before = this.#byService.get(service) ?? []

@@ -6,7 +6,7 @@ import { addressesOf } from './address-lists.ts'
 import { stackOf } from './family.ts'
 import type { Bid, Ledger } from './ledger.ts'
 import { mismatchOf } from './pools.ts'
-import { leavingFor, moveFrom, whyPromised } from './promised.ts'
+import { isStatusIgnored, leavingFor, moveFrom, whyPromised } from './promised.ts'
 import { isBuggy } from './ranges.ts'
 import {
   addressAvoided,
@@ -54,12 +54,15 @@ export function place(ledger: Ledger, { service, terms }: Request, ips: readonly
 
 /**
  * Whether the other users of these addresses share them with the Service. `bid` comes from `place`. An address from another program
- * is shared with nobody, but is not taken from a Service that has it: or else a tenant's Gateway could drive others out.
+ * is shared with nobody, but is not taken from a Service that has it: or else a tenant's Gateway could drive others out. Nor
+ * does it keep the owner from a reserved or retained address.
  */
 export function admit(ledger: Ledger, request: Request, bid: Bid): Found {
   const { service, reservation } = request
   for (const address of bid.ips.map(formatIp)) {
-    const user = ledger.reserverOf(address, service.key)
+    const user = ledger
+      .listReservers(address)
+      .find((other) => other !== service.key && !isStatusIgnored(ledger, other, address))
     if (user !== undefined && !addressesOf(service).includes(address))
       return no(addressOfOtherProgram(service.key, address, user), [bid.pool])
     const promised = whyPromised(ledger, request, address)

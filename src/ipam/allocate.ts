@@ -64,7 +64,7 @@ function allocateAutomatically(ledger: Ledger, request: Request): Found {
   for (const group of groups) {
     const found = choose(ledger, request, group)
     if (found?.ok && !isLastChoice(ledger, found.bid.ips)) return found
-    lastChoice ??= found
+    lastChoice = preferLessHarm(ledger, lastChoice, found)
   }
   if (lastChoice) return lastChoice
   const candidates = groups.flat()
@@ -88,12 +88,18 @@ function choose(ledger: Ledger, request: Request, pools: readonly Pool[]): Found
     if (ips.length === families.length) {
       const found = { ok: true, bid: { pool: name, ips, terms } } as const
       if (!isLastChoice(ledger, ips)) return found
-      lastChoice ??= found
+      lastChoice = preferLessHarm(ledger, lastChoice, found)
     }
     const better = fallback === null || (fallback.ips[0]?.family !== primary && ips[0]?.family === primary)
     if (ips.length > 0 && better) fallback = { pool: name, ips, terms }
   }
   return lastChoice ?? (fallback && service.ipFamilyPolicy === 'PreferDualStack' ? { ok: true, bid: fallback } : null)
+}
+
+/** Chooses between the retained addresses of two full pools in the order that holds within one pool. A tie goes to `earlier`. */
+function preferLessHarm(ledger: Ledger, earlier: Found | null, later: Found | null): Found | null {
+  if (!earlier?.ok || !later?.ok) return earlier ?? later
+  return ledger.measureReassignment(later.bid) < ledger.measureReassignment(earlier.bid) ? later : earlier
 }
 
 function isLastChoice(ledger: Ledger, ips: Bid['ips']): boolean {

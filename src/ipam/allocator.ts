@@ -62,6 +62,9 @@ export class Allocator<One extends Applicant> {
     serviceOf: (key) => this.#applicants.get(key)?.service,
     touch: (key) => this.touch(key),
     free: (pools) => this.#waiting.free(pools),
+    onOwnerChange: (address) => {
+      for (const key of this.ledger.listReservers(address)) this.#unnoticed.add(key)
+    },
   })
   readonly #applicants: Applicants<One>
   readonly #isHeldBack: (service: Service) => boolean
@@ -81,6 +84,8 @@ export class Allocator<One extends Applicant> {
   #heldBack: Readonly<{ heldPools: readonly Pool[]; error: string }> | null = null
   /** The obstacle to a first valid configuration that waiting Services were last told. */
   #obstacle: string | null = null
+  /** Whether the addresses that Services had at the start are in the ledger. Any that appear later are from another program. */
+  #hasInitialState = false
 
   /** `isHeldBack` is called for each verdict: whether this Service keeps what it holds and gets nothing else. */
   constructor(applicants: Applicants<One>, isHeldBack: (service: Service) => boolean = () => false) {
@@ -96,6 +101,8 @@ export class Allocator<One extends Applicant> {
   /** The Service asks for something else now. It leaves its queue, where it would take the turn of another one. */
   changed(key: string): void {
     if (this.#foreign.has(key)) this.gone(key)
+    const service = this.#hasInitialState && this.#applicants.get(key)?.service
+    if (service) this.ledger.observeStatus(key, addressesOf(service))
     this.#waiting.remove(key)
     this.#dirty.add(key)
   }
@@ -107,7 +114,7 @@ export class Allocator<One extends Applicant> {
     this.notes.gone(key)
     this.reservations.gone(key, this.ledger.leaseOf(key)?.ips ?? [])
     this.#waiting.free(this.ledger.release(key))
-    this.#waiting.free(this.ledger.reserve(key, []))
+    this.#waiting.free(this.ledger.reserveForeign(key, []))
     this.#foreign.delete(key)
     this.#clashes.forget(key)
     this.#noticed.delete(key)
@@ -116,7 +123,7 @@ export class Allocator<One extends Applicant> {
   /** Takes the latest version of a LoadBalancer whose class is not ours. If it was ours before, call `gone` first. */
   foreign(service: Service): void {
     this.#foreign.set(service.key, service)
-    this.#waiting.free(this.ledger.reserve(service.key, addressesOf(service)))
+    this.#waiting.free(this.ledger.reserveForeign(service.key, addressesOf(service)))
     this.#unnoticed.add(service.key)
   }
 
@@ -184,6 +191,7 @@ export class Allocator<One extends Applicant> {
       }
       this.#wake()
     }
+    this.#hasInitialState = true
   }
 
   /** Yields the new warnings about Services that use the same address, in short steps. Call `work` first. */
@@ -238,6 +246,7 @@ export class Allocator<One extends Applicant> {
       const keeps = lease?.ips.join() === service.ingress.map(({ ip }) => ip).join()
       this.#waiting.free(keeps ? freed : this.ledger.release(service.key))
       this.#waiting.free(this.ledger.reserve(service.key, keeps ? [] : addressesOf(service)))
+      if (keeps) this.ledger.writtenByOthers.set(service.key, [])
       return null
     }
     if (mustAwaitProbes(this.ledger, service, lease)) {
@@ -247,6 +256,7 @@ export class Allocator<One extends Applicant> {
       return null
     }
     this.#waiting.free(this.ledger.reserve(service.key, []))
+    this.ledger.writtenByOthers.set(service.key, [])
     this.#unnoticed.add(service.key)
     const events = [...verdict.events, ...this.notes.settled(service, lease)]
     if (isAwaitingMove(service, verdict)) this.notes.forget(service.key)

@@ -7,6 +7,7 @@
  *  in spec.externalIPs, but not in its status        nothing will give it the address          externalIPIgnored
  *  in its status                                     another one has it in spec.externalIPs    addressUsedTwice
  *  in its status                                     so has another one, and only one from us  addressUsedTwice
+ *  in its status, from another program               it is reserved or retained for others     addressNotOwned
  */
 
 import { parseIp } from '../lib/ip.ts'
@@ -15,11 +16,12 @@ import { classOf, type Service } from '../model/service.ts'
 import { describeService } from '../model/tenancy.ts'
 import { AddressLists, addressesIn, addressesOf } from './address-lists.ts'
 import type { Ledger } from './ledger.ts'
+import { isStatusIgnored } from './promised.ts'
 import { isOpen, requestOf } from './request.ts'
 import { type ServiceEvent, warning } from './review.ts'
 
 /** Reasons of the events, and codes of the same warnings of `check`. */
-export const CLASH_CODES = ['externalIPIgnored', 'addressUsedTwice'] as const
+export const CLASH_CODES = ['externalIPIgnored', 'addressUsedTwice', 'addressNotOwned'] as const
 
 /** `isForeign`: a LoadBalancer of a class that is not ours. */
 export type Party = Readonly<{ service: Service; isForeign: boolean }>
@@ -50,7 +52,9 @@ export class Clashes {
     const { service } = party
     const [ignored] = onlyExternal(service).flatMap((address) => this.#whyIgnored(address, party) ?? [])
     const [twice] = addressesOf(service).flatMap((address) => this.#whoElse(address, party) ?? [])
+    const notOwned = explainNotOwned(this.#ledger, service)
     return [
+      ...(notOwned === null ? [] : [warning('addressNotOwned', notOwned)]),
       ...(ignored === undefined ? [] : [warning('externalIPIgnored', ignored)]),
       ...(twice === undefined ? [] : [warning('addressUsedTwice', twice)]),
     ]
@@ -83,6 +87,13 @@ export class Clashes {
     const ip = parseIp(address)
     return ip && this.#ledger.poolAt(ip)
   }
+}
+
+/** Says why an address that another program wrote into the status does not count; null if all do. It does not name the owner. */
+export function explainNotOwned(ledger: Ledger, service: Service): string | null {
+  const address = addressesOf(service).find((one) => isStatusIgnored(ledger, service.key, one))
+  if (address === undefined) return null
+  return `${address} in the status is reserved or kept for another Service, so speakers do not announce it for this one; choose another address`
 }
 
 function onlyExternal(service: Service): readonly string[] {

@@ -63,7 +63,7 @@ test('claiming past the sharing check is a bug', () => {
   const ledger = new Ledger([both])
   const given = converge(ledger, service('web')).lease
   assert.ok(given)
-  const terms = { sharingKey: '', backendKey: '', key: '', ports: [] }
+  const terms = { namespace: 'default', sharingKey: '', backendKey: '', key: '', ports: [] }
   const bid = { pool: 'a', ips: [{ family: 'ipv4', bits: 0xc000_0200n }], terms } as const
   assert.throws(() => ledger.claim('default/other', bid), /the sharing check comes first/)
   assert.throws(() => ledger.claim('default/other', { ...bid, pool: 'x' }), /pool x is configured/)

@@ -46,6 +46,11 @@ export class Ledger {
   #holdings = new Map<string, Holding>()
   /** Also addresses of no pool: a later pool may have them. */
   readonly #reserved = new AddressLists()
+  /**
+   * The addresses that another program wrote into the status of a Service: all of a Service of another class, and those that
+   * appeared while this ledger was in charge. Such a status gives no right to a reserved or retained address.
+   */
+  readonly writtenByOthers = new AddressLists()
   #taken: TakenAddresses = new Map()
   /** Also of addresses of no pool. */
   readonly promises = new Promises((address) => this.#mark(address))
@@ -155,6 +160,12 @@ export class Ledger {
     return this.takenAt(ip)?.isReported === true && !this.isLeased(formatIp(ip))
   }
 
+  /** How much the bid would harm the owners of retained addresses, only for comparison. 0: none of its addresses is retained. */
+  measureReassignment({ pool, ips, terms }: Bid): number {
+    const rooms = this.#roomsOf(pool)
+    return Math.max(0, ...ips.map(({ family, bits }) => rooms[family].measureReassignment(bits, terms.namespace)))
+  }
+
   /** The addresses of the pool that nothing has, in the order in which they are given. Read only as many as needed. */
   freeIn(pool: string, family: Family): Generator<Ip> {
     return this.#roomsOf(pool)[family].free()
@@ -213,6 +224,28 @@ export class Ledger {
     const freed = this.#placed(removed)
     for (const { room, bits } of freed) room.unreserve(bits)
     return freed.map(({ pool }) => pool)
+  }
+
+  /** Does the same for a Service of another class, whose status is never ours. */
+  reserveForeign(service: string, addresses: readonly string[]): readonly string[] {
+    this.writtenByOthers.set(service, addresses)
+    return this.reserve(service, addresses)
+  }
+
+  /** Takes the latest status of a Service, and records which of its addresses the ledger has never accepted. */
+  observeStatus(service: string, addresses: readonly string[]): void {
+    const isAccepted = (address: string) =>
+      this.leaseOf(service)?.ips.includes(address) ||
+      (this.#reserved.has(service, address) && !this.writtenByOthers.has(service, address))
+    this.writtenByOthers.set(
+      service,
+      addresses.filter((address) => !isAccepted(address)),
+    )
+  }
+
+  /** All Services that have reserved the address (canonical text). */
+  listReservers(address: string): readonly string[] {
+    return this.#reserved.all(address)
   }
 
   /** A Service other than `except` that has reserved the address (canonical text). */

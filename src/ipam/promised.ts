@@ -5,10 +5,12 @@
  *  the address is    a Service that has it           a Service that asks for it                   any other Service
  *  reserved          keeps it, unless it is moved    gets it if the reservation is for it         never gets it
  *  kept              keeps it while sharing fits     gets it in the same namespace, or by sharing gets it if the pool is full
+ *
+ * An address that another program wrote into a status (`Ledger.writtenByOthers`) does not count as one that the Service has.
  */
 
 import { formatIp, type Ip, parseIp } from '../lib/ip.ts'
-import { type AddressNote, BINDS, type Reservation, untilOf } from '../model/reservation.ts'
+import { type AddressNote, BINDS, parseNamespace, type Reservation, untilOf } from '../model/reservation.ts'
 import type { Service } from '../model/service.ts'
 import { describeReservation, describeService, isVisibleTo } from '../model/tenancy.ts'
 import { quote } from '../model/wording.ts'
@@ -23,6 +25,45 @@ import type { Terms } from './sharing.ts'
 /** The reservation that names the Service, or else the one that the Service binds. */
 export function reservationFor({ promises }: Ledger, { key, annotations }: Service): Reservation | undefined {
   return promises.reservationsOf(key)[0] ?? promises.reservation(annotations[BINDS] ?? '')
+}
+
+/**
+ * Whether a Service (`namespace/name`) may use an address that another program wrote into its status. `reservation` is the one
+ * that counts for the address, and `retainedFor` are the Services for which it is retained. Controller and speakers both ask here.
+ */
+export function isEntitled(
+  service: string,
+  reservation: Reservation | undefined,
+  retainedFor: readonly string[],
+): boolean {
+  const namespace = parseNamespace(service)
+  if (retainedFor.some((owner) => parseNamespace(owner) !== namespace)) return false
+  if (!reservation) return true
+  return reservation.service === '' ? reservation.namespaces.includes(namespace) : reservation.service === service
+}
+
+/** Whether another program wrote the address into the status of the Service, although it is reserved or retained for others. */
+export function isStatusIgnored({ promises, writtenByOthers }: Ledger, service: string, address: string): boolean {
+  if (!writtenByOthers.has(service, address)) return false
+  const retainedFor = promises.keptAt(address).map((note) => note.service)
+  return !isEntitled(service, promises.reservationsOf(address)[0], retainedFor)
+}
+
+/** Whether speakers must leave out this address of a Service of another class. */
+export function isUnannounceable(ledger: Ledger, service: string, address: string): boolean {
+  return ledger.isLeased(address) || isStatusIgnored(ledger, service, address)
+}
+
+/** Whether the Service already had the addresses of the reservation, and now has only others. A new move overrides that. */
+export function isOutdatedFor(reservation: Reservation, key: string, held: readonly string[]): boolean {
+  if (reservation.service === key && findMoveSource(reservation) !== '') return false
+  const isElsewhere = held.length > 0 && !held.some((address) => reservation.addresses.includes(address))
+  return isElsewhere && reservation.boundServices.includes(key)
+}
+
+/** The Service that has yet to give up the addresses; '' if the reservation orders no move, or the move is completed. */
+export function findMoveSource({ service, takeFrom, movedFrom, movedTo }: Reservation): string {
+  return movedFrom === takeFrom && movedTo === service ? '' : takeFrom
 }
 
 /** The request of a Service that binds a reservation or is named by one; any other request is returned as it is. */
@@ -47,7 +88,7 @@ function no(code: Refusal['code'], message: string): Wanted {
 function wantedOf(ledger: Ledger, request: Request, reservation: Reservation): Wanted {
   const { service, stack, wanted: own } = request
   const { name, addresses, takeFrom } = reservation
-  const isHolder = addressesOf(service).some((address) => addresses.includes(address))
+  const isHolder = addresses.some((address) => holdsAddress(ledger, service, address))
   const foreign = isHolder && service.key === takeFrom ? null : whyNotFor(ledger, request, reservation)
   if (foreign !== null) return no('addressReserved', `AddressReservation ${name} ${foreign}`)
   const flaw = whyUnusable(ledger, reservation, service.key)
@@ -55,7 +96,7 @@ function wantedOf(ledger: Ledger, request: Request, reservation: Reservation): W
   if (!own.ok) return own
   const families = stack === null ? [] : familiesOf(stack)
   const ips = ipsOf(reservation).filter(({ family }) => families.includes(family))
-  const moved = ledger.leaseOf(takeFrom)?.ips ?? []
+  const moved = ledger.leaseOf(findMoveSource(reservation))?.ips ?? []
   const left = ipsOf(reservation).find((ip) => {
     return !families.includes(ip.family) && (ips.length === 0 || moved.includes(formatIp(ip)))
   })
@@ -158,7 +199,7 @@ export function moveFrom(from: string, { key }: Pick<Service, 'key'>): string {
 
 /** The Service that gives up its addresses for this request; '': none. */
 export function displacedBy({ service, reservation }: Request): string {
-  return reservation?.service === service.key ? reservation.takeFrom : ''
+  return reservation?.service === service.key ? findMoveSource(reservation) : ''
 }
 
 /** The same, if that Service has to leave for these addresses now: it holds one of them, and that one is reserved. */
@@ -169,14 +210,19 @@ export function leavingFor(ledger: Ledger, request: Request, ips: readonly Ip[])
   return isMove ? from : ''
 }
 
+/** Whether the address is in the status of the Service, and no other program wrote it there behind the leader's back. */
+export function holdsAddress(ledger: Ledger, service: Service, address: string): boolean {
+  return addressesOf(service).includes(address) && !ledger.writtenByOthers.has(service.key, address)
+}
+
 /** Why a promise to others keeps the Service from this address (canonical text); null: none does. */
 export function whyPromised(ledger: Ledger, request: Request, address: string): Refusal | null {
   const { service } = request
   const [reservation] = ledger.promises.reservationsOf(address)
   const kept = ledger.promises.keptAt(address)
   if (!reservation && kept.length === 0) return null
-  const isMoved = reservation?.takeFrom === service.key && isWithOwner(ledger, reservation)
-  if (addressesOf(service).includes(address) && !isMoved) {
+  const isMoved = reservation && findMoveSource(reservation) === service.key && isWithOwner(ledger, reservation)
+  if (holdsAddress(ledger, service, address) && !isMoved) {
     // A sharer must leave room for a deleted Service, as it had to while that one existed. A Service that never fitted
     // beside the note got the address by other means, and the note is stale.
     const own = ledger.promises.noteOf(service.key)

@@ -4,11 +4,14 @@
  * promised.ts says what they mean for a Service, and notes.ts and reservations.ts keep them up to date.
  */
 import { compareTexts } from '../lib/order.ts'
-import type { AddressNote, Reservation } from '../model/reservation.ts'
+import { type AddressNote, parseNamespace, type Reservation } from '../model/reservation.ts'
 import { AddressLists } from './address-lists.ts'
 
 /** Why an address is not offered. `what` continues a sentence: "192.0.2.1 is". It names nobody, because any tenant may read it. */
-export type Promised = Readonly<{ by: 'reservation' | 'kept'; what: string; sinceMs: number }>
+export type Promised =
+  | Readonly<{ by: 'reservation'; what: string }>
+  /** `namespace` retains the address. If several do, it lists all of them, so that none can give the address up as its own. */
+  | Readonly<{ by: 'kept'; what: string; sinceMs: number; namespace: string }>
 
 export class Promises {
   readonly #remark: (address: string) => readonly string[]
@@ -49,10 +52,12 @@ export class Promises {
 
   /** Why the address is not offered; undefined: it is. */
   at(address: string): Promised | undefined {
-    if (this.reservationsOf(address).length > 0)
-      return { by: 'reservation', what: 'reserved by an AddressReservation', sinceMs: 0 }
-    const [newest] = this.keptAt(address).toSorted((a, b) => b.sinceMs - a.sinceMs)
-    return newest && { by: 'kept', what: 'kept for another Service', sinceMs: newest.sinceMs }
+    if (this.reservationsOf(address).length > 0) return { by: 'reservation', what: 'reserved by an AddressReservation' }
+    const notes = this.keptAt(address).toSorted((a, b) => b.sinceMs - a.sinceMs)
+    const [newest] = notes
+    if (!newest) return undefined
+    const namespace = [...new Set(notes.map(({ service }) => parseNamespace(service)))].toSorted().join()
+    return { by: 'kept', what: 'kept for another Service', sinceMs: newest.sinceMs, namespace }
   }
 
   /** Marks all addresses again, after a change of pools. */

@@ -6,14 +6,14 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { formatIp } from '../lib/ip.ts'
-import { BINDS, type Reservation } from '../model/reservation.ts'
+import { BINDS, type Reservation, type ReservationHistory } from '../model/reservation.ts'
 import type { Service } from '../model/service.ts'
 import { isVisibleTo } from '../model/tenancy.ts'
 import { list } from '../model/wording.ts'
 import { AddressLists, addressesOf } from './address-lists.ts'
 import { allocateExactly } from './admit.ts'
 import type { Lease, Ledger } from './ledger.ts'
-import { displacedBy, isWithOwner, whyUnusable } from './promised.ts'
+import { displacedBy, findMoveSource, isWithOwner, reservationFor, whyUnusable } from './promised.ts'
 import { requestOf } from './request.ts'
 
 /** What the status of a reservation says. `service` has the addresses; '': none has. */
@@ -29,6 +29,8 @@ type Hooks = Readonly<{
   /** The Service needs a new decision. */
   touch(key: string): void
   free(pools: readonly string[]): void
+  /** A reservation of the address was created, changed or deleted. */
+  onOwnerChange(address: string): void
 }>
 
 export class Reservations {
@@ -38,6 +40,8 @@ export class Reservations {
   readonly #hooks: Hooks
   /** The name in the annotation of each Service that has it. */
   readonly #binders = new AddressLists()
+  /** The spec.takeFrom of each reservation that has one. */
+  readonly #sources = new AddressLists()
   /** Those that only name a pool, and have no address yet. */
   readonly #open = new Set<string>()
 
@@ -55,9 +59,11 @@ export class Reservations {
     this.changed.add(name)
     if (isDeepStrictEqual(before, now)) return
     this.#hooks.free(promises.setReservation(name, now))
+    this.#sources.set(name, now?.takeFrom ? [now.takeFrom] : [])
     if (now?.addresses.length === 0 && !now.flaw) this.#open.add(name)
     else this.#open.delete(name)
     for (const one of [before, now].filter((version) => version !== null)) {
+      for (const address of one.addresses) this.#hooks.onOwnerChange(address)
       const rivals = [...one.addresses, one.service].flatMap((what) => promises.reservationsOf(what))
       for (const concerned of [one, ...rivals]) this.#wake(concerned)
     }
@@ -71,13 +77,19 @@ export class Reservations {
   /** Takes a Service before it is decided on. */
   seen({ key, annotations }: Service): void {
     const name = annotations[BINDS]
-    this.#binders.set(key, name === undefined ? [] : [name])
+    this.#bind(key, name === undefined ? [] : [name])
   }
 
   /** The Service was deleted, and had these addresses. */
   gone(key: string, addresses: readonly string[]): void {
-    this.#binders.set(key, [])
+    this.#bind(key, [])
     this.#note([key, ...addresses])
+  }
+
+  /** A Service that no longer binds a reservation leaves its status.boundServices. */
+  #bind(key: string, names: readonly string[]): void {
+    for (const name of this.#binders.get(key)) if (!names.includes(name)) this.changed.add(name)
+    this.#binders.set(key, names)
   }
 
   /** Takes a verdict; `service` has the addresses from before. */
@@ -119,6 +131,32 @@ export class Reservations {
     const service = isWithOwner(this.#ledger, reservation) ? reservation.service : first
     const message = whyUnusable(this.#ledger, reservation) ?? this.#whyNotWithOwner(reservation, service) ?? ''
     return { addresses, service, message, state: message !== '' ? 'Refused' : service === '' ? 'Reserved' : 'InUse' }
+  }
+
+  /**
+   * Returns the history that the status of this reservation should record. `readStored` returns the addresses that the API server
+   * reports for a Service. Decisions that are not written yet do not count, because the next leader has to finish them.
+   */
+  buildHistory(name: string, readStored: (key: string) => readonly string[]): ReservationHistory | null {
+    const reservation = this.#ledger.promises.reservation(name)
+    if (!reservation) return null
+    const { addresses, service, takeFrom } = reservation
+    const hasAddress = (key: string) => readStored(key).some((address) => addresses.includes(address))
+    const isBound = (key: string) => {
+      const one = this.#hooks.serviceOf(key)
+      if (!one || reservationFor(this.#ledger, one)?.name !== name) return false
+      return hasAddress(key) || (reservation.boundServices.includes(key) && readStored(key).length > 0)
+    }
+    const boundServices = [...new Set([service, ...this.#binders.all(name)])].filter(isBound).toSorted()
+    const isCompleted = findMoveSource(reservation) !== '' && hasAddress(service) && !hasAddress(takeFrom)
+    const { movedFrom, movedTo } = isCompleted ? { movedFrom: takeFrom, movedTo: service } : reservation
+    return { movedFrom, movedTo, boundServices }
+  }
+
+  /** The API server reports a new status of this Service, so the history of its reservations may have changed. */
+  onServiceStored(key: string): void {
+    for (const name of [...this.#binders.get(key), ...this.#sources.all(key)]) this.changed.add(name)
+    this.#note([key])
   }
 
   /** Null also while spec.service does not exist and nobody else has the addresses: they wait for it. */

@@ -3,14 +3,15 @@
  * Decides which addresses in its status a Service may keep: rows 1 to 11 of the table in converge.ts. It reads the
  * ledger and changes nothing, so that after a restart every Service can be reviewed first.
  */
-import { type Ip, parseIp, sameIp } from '../lib/ip.ts'
+import { formatIp, type Ip, parseIp, sameIp } from '../lib/ip.ts'
 import { FLEET_ADDRESS } from '../model/fleet.ts'
 import type { Service } from '../model/service.ts'
 import { admit, allocateExactly, type Found, no, place } from './admit.ts'
 import { stackOf } from './family.ts'
 import type { Bid, Ledger } from './ledger.ts'
+import { holdsAddress, isOutdatedFor } from './promised.ts'
 import { noClusterIPs, notEnoughClusterIPs, quoted, type Refusal, unknownFamily } from './refusal.ts'
-import type { Request } from './request.ts'
+import { isOpen, type Request, requestOf } from './request.ts'
 
 export type ServiceEvent = Readonly<{ type: 'Normal' | 'Warning'; reason: string; message: string }>
 
@@ -43,7 +44,9 @@ export function review(ledger: Ledger, request: Request): Review {
   if (stack === null && hasAddress(service)) {
     return { kept, events, settled: true, refusal: unknownFamily(service.headless) } // row 7, cluster IPs
   }
-  const missed = wanted.ok ? kept && missedShared(ledger, request, wanted.ips) : no(wanted.refusal)
+  const missed = wanted.ok
+    ? kept && (checkOutdated(ledger, request, kept) ?? missedShared(ledger, request, wanted.ips))
+    : no(wanted.refusal)
   if (missed) {
     const { refusal, waitsFor } = missed
     const message = `invalid requested loadbalancer IPs: ${refusal.message}` // row 10
@@ -65,6 +68,21 @@ function missedShared(ledger: Ledger, request: Request, ips: readonly Ip[]): Mis
   if (request.service.annotations[FLEET_ADDRESS] === undefined && !request.reservation) return null
   const found = allocateExactly(ledger, request, ips)
   return found.ok ? null : found
+}
+
+/**
+ * Refuses to move a Service back to a reservation that it has left without us, for example while MetalLB ran. Clients use the
+ * address that it has now. Null if the reservation is up to date, or the Service itself asks for the reserved address.
+ */
+function checkOutdated(ledger: Ledger, { service, reservation }: Request, kept: Bid): Missed | null {
+  if (!reservation) return null
+  const held = kept.ips.map(formatIp).filter((address) => holdsAddress(ledger, service, address))
+  if (!isOutdatedFor(reservation, service.key, held) || !isOpen(requestOf(service).wanted)) return null
+  const reserved = reservation.addresses.join()
+  return no({
+    code: 'invalidReservation',
+    message: `AddressReservation ${reservation.name} is out of date: the Service had ${reserved}, and another program has given it ${held.join()} since; to go back, ask for ${reserved} with the annotation metallb.io/loadBalancerIPs, or else stop using the reservation`,
+  })
 }
 
 const CLEARED: Review = { kept: null, events: [], settled: true, refusal: null }

@@ -5,6 +5,7 @@ import type { Family, Ip } from '../lib/ip.ts'
 import type { Pool } from '../model/pool.ts'
 import type { Promised } from './promises.ts'
 import { capacityOf, FreeRanges } from './ranges.ts'
+import { RetainedAddresses } from './retained-addresses.ts'
 import { type SharingConflict, type Terms, Usage } from './sharing.ts'
 import { entryAt, first, firstIndex, insert, rankOf, remove, sizeOf, type Tree } from './sorted-tree.ts'
 import type { Taken } from './taken.ts'
@@ -30,8 +31,8 @@ export class Room {
   readonly #taken = new Map<bigint, Mark>()
   /** Those without a user that a hint says are in use, weak hints first (`#rankOf`). */
   #hinted: Positions = null
-  /** Those without a user that are kept, oldest first (`#rankOf`). */
-  #kept: Positions = null
+  /** Those without a user that are kept, by `#rankOf`. */
+  readonly #kept = new RetainedAddresses()
   /** The positions of the others without a user. */
   #withheld: Positions = null
   /** Those of `#withheld` of which only a speaker says so. */
@@ -58,7 +59,7 @@ export class Room {
 
   /** The number of addresses that are kept for deleted Services, and have no user. */
   get kept(): number {
-    return sizeOf(this.#kept)
+    return this.#kept.size
   }
 
   /** Who has the first withheld address. */
@@ -69,14 +70,15 @@ export class Room {
 
   /**
    * The first address in the order of the pool that is free, or in use by Services that share it on these terms. If there
-   * is none, the first with a hint, then the first that a speaker's report withholds, and only then the one that is kept
-   * longest: a forged hint or report must not cost a kept address.
+   * is none, the first with a hint, then the first that a speaker's report withholds, and only then a kept one
+   * (retained-addresses.ts): a forged hint or report must not cost a kept address.
    */
   firstUsable(terms: Terms): Ip | null {
     const free = this.#free.firstFree()
     const shared = this.#shared.get(terms.key)?.firstWithout(terms.ports) ?? null
     const isOpen = shared !== null && this.#isShareable(this.#free.addressAt(shared))
-    const last = findFirstPosition(this.#hinted) ?? first(this.#reported)?.key ?? findFirstPosition(this.#kept)
+    const last =
+      findFirstPosition(this.#hinted) ?? first(this.#reported)?.key ?? toPosition(this.#kept.findNext(terms.namespace))
     const position = isOpen && (free === null || shared < free) ? shared : (free ?? last)
     return position === undefined ? null : { family: this.family, bits: this.#free.addressAt(position) }
   }
@@ -85,6 +87,16 @@ export class Room {
   findUnclaimed(): Ip | null {
     const position = this.#free.firstFree() ?? findFirstPosition(this.#hinted)
     return position === undefined ? null : { family: this.family, bits: this.#free.addressAt(position) }
+  }
+
+  /**
+   * Compares the harm of giving an address to a Service of this namespace: 0 if it is not retained, 1 if that namespace retains
+   * it, and otherwise above 1, the lower the more addresses its owner retains here.
+   */
+  measureReassignment(bits: bigint, namespace: string): number {
+    const mark = this.#taken.get(bits)
+    if (mark?.by !== 'kept') return 0
+    return mark.namespace === namespace ? 1 : 1 + 1 / Math.max(1, this.#kept.count(mark.namespace))
   }
 
   /** The free addresses, in the order in which they are given. */
@@ -173,10 +185,11 @@ export class Room {
 
   #take(bits: bigint): void {
     const position = this.#free.positionOf(bits)
-    const by = this.#taken.get(bits)?.by
+    const mark = this.#taken.get(bits)
+    const by = mark?.by
     if (by === undefined) this.#free.take(position)
     else if (by === 'hint') this.#hinted = remove(this.#hinted, this.#rankOf(bits))
-    else if (by === 'kept') this.#kept = remove(this.#kept, this.#rankOf(bits))
+    else if (mark?.by === 'kept') this.#kept.delete(mark.namespace, this.#rankOf(bits))
     else this.#withheld = remove(this.#withheld, position)
     if (this.#isReported(bits)) this.#reported = remove(this.#reported, position)
     this.#assigned++
@@ -184,10 +197,11 @@ export class Room {
 
   #giveBack(bits: bigint): void {
     const position = this.#free.positionOf(bits)
-    const by = this.#taken.get(bits)?.by
+    const mark = this.#taken.get(bits)
+    const by = mark?.by
     if (by === undefined) this.#free.giveBack(position)
     else if (by === 'hint') this.#hinted = insert(this.#hinted, this.#rankOf(bits), null)
-    else if (by === 'kept') this.#kept = insert(this.#kept, this.#rankOf(bits), null)
+    else if (mark?.by === 'kept') this.#kept.add(mark.namespace, this.#rankOf(bits))
     else this.#withheld = insert(this.#withheld, position, null)
     if (this.#isReported(bits)) this.#reported = insert(this.#reported, position, null)
     this.#assigned--
@@ -217,8 +231,11 @@ export class Room {
 
 /** The position of the first address in a tree that is keyed by rank. */
 function findFirstPosition(ranked: Positions): bigint | undefined {
-  const entry = first(ranked)
-  return entry ? BigInt.asUintN(Number(POSITION_BITS), entry.key) : undefined
+  return toPosition(first(ranked)?.key)
+}
+
+function toPosition(rank: bigint | undefined): bigint | undefined {
+  return rank === undefined ? undefined : BigInt.asUintN(Number(POSITION_BITS), rank)
 }
 
 /** Equal for all Services with the same sharing key; never the `key` of terms. */

@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { type Terms, Usage } from './sharing.ts'
 
 const terms = (key: string, port: number): Terms => ({
+  namespace: 'default',
   sharingKey: key,
   backendKey: '',
   key: key && JSON.stringify([key, '']),

@@ -7,6 +7,8 @@ import { annotation } from '../model/annotations.ts'
 import type { Service } from '../model/service.ts'
 
 export type Terms = Readonly<{
+  /** Plays no part in sharing. It decides which retained address the Service gets from a full pool. */
+  namespace: string
   /** '': the Service shares with no other. */
   sharingKey: string
   /**
@@ -25,6 +27,7 @@ export function termsOf(service: Service): Terms {
   const sharingKey = annotation(service, 'allow-shared-ip') ?? ''
   const backendKey = service.externalTrafficPolicy === 'Local' ? canonical(service.podSelector) : ''
   return {
+    namespace: service.namespace,
     sharingKey,
     backendKey,
     key: sharingKey === '' ? '' : JSON.stringify([sharingKey, backendKey]),

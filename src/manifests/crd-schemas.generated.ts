@@ -61,11 +61,23 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
           "backends": {
            "type": "string"
           },
+          "boundServices": {
+           "type": "array",
+           "items": {
+            "type": "string"
+           }
+          },
           "keepSeconds": {
            "type": "integer",
            "format": "int64"
           },
           "message": {
+           "type": "string"
+          },
+          "movedFrom": {
+           "type": "string"
+          },
+          "movedTo": {
            "type": "string"
           },
           "ports": {

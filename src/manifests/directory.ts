@@ -18,6 +18,7 @@ import {
   type EventWrite,
   type KubeObject,
   keyOf,
+  keyOfObject,
   type ObjectEvent,
   type ObjectListener,
   type ObjectSink,
@@ -85,7 +86,7 @@ class Directory implements ObjectSource, ObjectSink {
     this.#clock = options.clock ?? systemClock
     this.#manifests = new ManifestFiles({ root: dir, namespace: options.namespace, watches: this.#watches })
     this.#files = new StatusFiles(dir)
-    this.#statuses = new WrittenStatuses(this.#files)
+    this.#statuses = new WrittenStatuses(this.#files, options.role)
     this.#events = new EventFiles(this.#files)
   }
 
@@ -161,7 +162,7 @@ class Directory implements ObjectSource, ObjectSink {
       this.#isSettled = false
       yield* this.#readManifests()
     }
-    for (const dir of [this.#files.root, join(this.#files.root, 'services')]) this.#statusWatches.add(dir)
+    for (const folder of ['', ...this.#statuses.folders]) this.#statusWatches.add(join(this.#files.root, folder))
     yield* this.#statuses.refresh()
     this.#statusWatches.sweep()
     this.#publish(yield* this.#changes())
@@ -180,7 +181,8 @@ class Directory implements ObjectSource, ObjectSink {
 
   /** Compares the objects with those that the listener knows. Yields where it may be interrupted. */
   *#changes(): Generator<void, ObjectEvent[]> {
-    const { entries } = this.#manifests.objects
+    const notes = this.#statuses.listNotes().map((object) => ({ key: keyOfObject(object), object }))
+    const entries = [...this.#manifests.objects.entries, ...notes]
     const keys = new Set(entries.map(({ key }) => key))
     const events: ObjectEvent[] = []
     for (const [key, { object }] of this.#delivered) {

@@ -19,7 +19,7 @@ export type Written = Readonly<{
 }>
 
 /** `written` has the last valid content of a file; `id` is that of the content that was read last. */
-type Known = Readonly<{ id: string; written: Written | undefined; problem?: Problem }>
+type Known = Readonly<{ id: string; written: Written | undefined; problem?: Problem; note?: KubeObject }>
 
 /** The kinds that users write into files and that get a status from us. */
 const WITH_STATUS = ['Service', 'IPAddressPool', RESERVATION]
@@ -28,14 +28,28 @@ const RESERVATIONS = 'ipam.metallb.io/v1alpha1'
 
 export class WrittenStatuses {
   readonly #files: StatusFiles
-  /** The files about Services, by path. */
+  /** The kinds whose files `refresh` reads. */
+  readonly #kinds: readonly string[]
+  /** The files about these kinds, by path. */
   readonly #known = new Map<string, Known>()
 
-  constructor(files: StatusFiles) {
+  /** A speaker also follows the statuses of AddressReservations. The controller writes them, and reads them only at its start. */
+  constructor(files: StatusFiles, role: 'controller' | 'speaker' = 'controller') {
+    this.#kinds = role === 'speaker' ? ['Service', RESERVATION] : ['Service']
     this.#files = files
   }
 
-  /** What is written about a Service of the manifests; undefined: nothing, or another kind. */
+  /** The directories below `.status` that `refresh` reads. */
+  get folders(): readonly string[] {
+    return this.#kinds.map(folderOf)
+  }
+
+  /** The controller's own AddressReservations that `refresh` has read. They have no manifest, and `of` returns their status. */
+  listNotes(): readonly KubeObject[] {
+    return [...this.#known.values()].flatMap(({ note }) => note ?? [])
+  }
+
+  /** What is written about an object of the manifests; undefined: nothing, or a kind that `refresh` does not read. */
   of(manifest: KubeObject): Written | undefined {
     return this.#known.get(statusPath(refOf(manifest)))?.written
   }
@@ -93,7 +107,8 @@ export class WrittenStatuses {
 
   /** Reads what has changed on disk. */
   *refresh(): Generator<void> {
-    const paths = new Set(this.#files.list(folderOf('Service')).filter((path) => path.endsWith('.json')))
+    const listed = this.folders.flatMap((folder) => this.#files.list(folder))
+    const paths = new Set(listed.filter((path) => path.endsWith('.json')))
     for (const path of this.#known.keys()) if (!paths.has(path)) this.#known.delete(path)
     for (const path of paths) {
       const before = this.#known.get(path)
@@ -106,8 +121,13 @@ export class WrittenStatuses {
 
   #read(path: string, reading: Extract<FileReading, { id: string }>, before: Written | undefined): Known {
     const { id } = reading
-    const written = reading.type === 'read' ? parse(String(reading.bytes), path) : null
-    if (written) return { id, written: isDeepStrictEqual(written, before) ? before : written }
+    const parsed = reading.type === 'read' ? parse(String(reading.bytes), path) : null
+    if (parsed) {
+      const { ref, written } = parsed
+      const metadata = { namespace: ref.namespace, name: ref.name, labels: {}, annotations: {} }
+      const note = isNote(ref) && { note: { apiVersion: RESERVATIONS, kind: RESERVATION, metadata } }
+      return { id, written: isDeepStrictEqual(written, before) ? before : written, ...note }
+    }
     const file = join(this.#files.root, path)
     const message = `${file} is not what the controller wrote; remove it, and the controller writes it anew`
     const object = { kind: 'Service', namespace: '', name: '' }
@@ -142,12 +162,13 @@ export function rewrite(
 }
 
 /** Null: the text is not what the controller writes into this file. */
-function parse(text: string, path: string): Written | null {
+function parse(text: string, path: string): Readonly<{ ref: ObjectRef; written: Written }> | null {
   const { status, metadata } = fieldsOf(parsedJson(text))
   const { annotations = {} } = fieldsOf(metadata)
-  const ref = { kind: 'Service', namespace: textAt(metadata, 'namespace'), name: textAt(metadata, 'name') }
+  const kind = path.startsWith(folderOf(RESERVATION)) ? RESERVATION : 'Service'
+  const ref = { kind, namespace: textAt(metadata, 'namespace'), name: textAt(metadata, 'name') }
   if (statusPath(ref) !== path || !isRecord(status) || !isAnnotations(annotations)) return null
-  return { status, annotations }
+  return { ref, written: { status, annotations } }
 }
 
 function isAnnotations(fields: unknown): fields is Record<string, string | null> {

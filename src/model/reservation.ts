@@ -25,6 +25,11 @@ export type Reservation = Readonly<{
   service: string
   /** The Service that gives them up for that one; '': none. */
   takeFrom: string
+  /** status.movedFrom and status.movedTo: the two Services of the last completed move, which never runs again. */
+  movedFrom: string
+  movedTo: string
+  /** status.boundServices: the Services that got the addresses through this reservation, and still refer to it. */
+  boundServices: readonly string[]
   /** What is wrong with the object by itself. Its addresses stay reserved, and no Service gets them. */
   flaw: Readonly<{ field: string; message: string }> | null
 }>
@@ -51,6 +56,11 @@ export function noteName(service: string): string {
   return `service.${service.replace('/', '.')}`
 }
 
+/** Returns the namespace of a Service's key (`namespace/name`). */
+export function parseNamespace(service: string): string {
+  return service.slice(0, service.indexOf('/'))
+}
+
 /** The Service that a note of this name is about. */
 export function serviceOfNote(name: string): string {
   return name.split('.').slice(1).join('/')
@@ -60,16 +70,34 @@ export function serviceOfNote(name: string): string {
 export function parseReservation(object: KubeObject): Reservation {
   const { metadata, spec, status } = object
   const given = textsAt(spec, 'addresses')
+  const addresses = canonical(given.length > 0 ? given : textsAt(status, 'addresses'))
+  // The history is void when the administrator has replaced an address.
+  const isAboutThese = textsAt(status, 'addresses').every((address) => addresses.includes(address))
   return {
+    ...parseHistory(spec, isAboutThese ? status : {}),
     name: metadata.name,
     createdMs: Date.parse(metadata.creationTimestamp ?? '') || 0,
     pool: textAt(spec, 'pool'),
-    addresses: canonical(given.length > 0 ? given : textsAt(status, 'addresses')),
+    addresses,
     namespaces: textsAt(spec, 'namespaces'),
     service: textAt(spec, 'service'),
     takeFrom: textAt(spec, 'takeFrom'),
     flaw: flawOf(spec),
   }
+}
+
+/** The fields of a reservation's status that record what has already happened. */
+export type ReservationHistory = Pick<Reservation, 'movedFrom' | 'movedTo' | 'boundServices'>
+
+/** Reads the history from a status. An older controller or CRD stores none, and the state InUse then stands in for it. */
+export function parseHistory(spec: unknown, status: unknown): ReservationHistory {
+  if (fieldAt(status, 'movedTo') !== undefined) {
+    const [movedFrom, movedTo] = [textAt(status, 'movedFrom'), textAt(status, 'movedTo')]
+    return { movedFrom, movedTo, boundServices: textsAt(status, 'boundServices') }
+  }
+  const holder = textAt(status, 'state') === 'InUse' ? textAt(status, 'service') : ''
+  const movedFrom = holder !== '' && holder === textAt(spec, 'service') ? textAt(spec, 'takeFrom') : ''
+  return { movedFrom, movedTo: movedFrom === '' ? '' : holder, boundServices: holder === '' ? [] : [holder] }
 }
 
 function wrongAt(field: string, message: string): Reservation['flaw'] {

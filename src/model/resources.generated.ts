@@ -27,10 +27,16 @@ export type AddressReservationStatus = Readonly<{
   addresses?: readonly string[]
   /** The selector of a Service that shared the address with externalTrafficPolicy Local. */
   backends?: string
+  /** The Services that got the address through this reservation. If one of them has another address later, it keeps that one. */
+  boundServices?: readonly string[]
   /** How long the address is kept for a deleted Service. */
   keepSeconds?: number
   /** What is wrong, or until when the address is kept. */
   message?: string
+  /** The spec.takeFrom of the last completed move. A completed move never runs again. */
+  movedFrom?: string
+  /** The spec.service of the last completed move. */
+  movedTo?: string
   /** The ports of a Service that shared the address. */
   ports?: readonly string[]
   /** The Service that has or had the address, as NAMESPACE/NAME. */

@@ -170,7 +170,7 @@ export function handles(classes: readonly string[], { loadBalancerClass }: Annou
 /**
  * A Service that is not ours, with those of its addresses that speakers announce: the ones in the first pool that lists
  * its class in announceClasses. Null if it has none. An address that `isOurs` (canonical text) is left out: else a tenant's
- * Gateway could make a second node answer for the address of another Service.
+ * Gateway could make a second node answer for the address of another Service, or take a reserved or retained one.
  */
 export function listedPart<One extends AnnouncedService>(
   service: One,

@@ -204,6 +204,30 @@ test('a move that is refused changes nothing; a bound address and that of a dele
   assert.equal(await addressOf(server, 'heir'), plain)
 })
 
+test('a completed move does not run again after another program has undone it, until it is ordered again', async () => {
+  await lead()
+  const [address, other] = [await created('old'), await created('new')]
+  const move = 'kubectl metallb move default/old default/new'
+  assert.match(await type(move), /^0 /)
+  const place = { path: RESERVATIONS, name: `ip-${address.replaceAll('.', '-')}-moved` }
+  const awaitStatus = (field: string, value: string) =>
+    observed(server.client, place, (one) => fieldAt(one, 'status', field) === value, `${field} is ${value}`)
+  await awaitStatus('movedTo', 'default/new')
+  await killLeader()
+  for (const [name, ip] of Object.entries({ old: address, new: other })) {
+    const patch = JSON.stringify({ status: { loadBalancer: { ingress: [{ ip }] } } })
+    assert.match(
+      await type(`kubectl patch service ${name} --subresource status --type merge --patch '${patch}'`),
+      /^0 /,
+    )
+  }
+  await lead()
+  await awaitStatus('state', 'Refused')
+  assert.deepEqual(Object.fromEntries(await holdings(server)), { old: address, new: other })
+  assert.match(await type(move), /^0 /)
+  assert.equal(await addressOf(server, 'new'), address)
+})
+
 test('both families move, although the reservation has only one; a refused move leaves the reservation as it was', async () => {
   const addresses = ['10.8.0.1-10.8.0.9', 'fd08::1-fd08::9']
   await server.client.create(metallb('IPAddressPool', 'both', { addresses, autoAssign: false }))

@@ -75,7 +75,8 @@ export function service(key: string, fields: Partial<Service> = {}): Service {
 /** A reservation of these addresses, which are separated by blanks. */
 export function reservation(name: string, addresses: string, fields: Partial<Reservation> = {}): Reservation {
   const usual = { createdMs: 0, pool: '', namespaces: [], service: '', takeFrom: '', flaw: null }
-  return { name, addresses: addresses === '' ? [] : addresses.split(' '), ...usual, ...fields }
+  const history = { movedFrom: '', movedTo: '', boundServices: [] }
+  return { name, addresses: addresses === '' ? [] : addresses.split(' '), ...usual, ...history, ...fields }
 }
 
 export const dual = { clusterFamilies: ['ipv4', 'ipv6'], ipFamilyPolicy: 'PreferDualStack' } as const

@@ -23,8 +23,8 @@ export const EXTENSION_RULES = [
     [
       'reserved',
       'the address of a Service of another class is given to nobody else',
-      'this.ledger.reserve(service.key, addressesOf(service))',
-      'this.ledger.reserve(service.key, [])',
+      'this.ledger.reserveForeign(service.key, addressesOf(service))',
+      'this.ledger.reserveForeign(service.key, [])',
     ],
   ]),
   ...rulesIn(AREA, 'src/ipam/request.ts', [

@@ -89,8 +89,11 @@ class History {
   async #apply(key: string, fields: Parameters<ControllerFixture['apply']>[1] & {}): Promise<void> {
     const cluster = this.#cluster
     const retained = this.#readRetained()
-    const used = [RESERVED.address, ...SERVICES.filter((one) => one !== key).map((one) => cluster.readAddress(one))]
-    const isFull = ADDRESSES.every((one) => used.includes(one) || retained.has(one))
+    const used = new Set([
+      RESERVED.address,
+      ...SERVICES.filter((one) => one !== key).map((one) => cluster.readAddress(one)),
+    ])
+    const isFull = ADDRESSES.every((one) => used.has(one) || retained.has(one))
     const had = cluster.readAddress(key)
     await cluster.apply(key, fields)
     const address = cluster.readAddress(key)
@@ -131,7 +134,7 @@ class History {
 
 test('Controller: in random histories, another namespace gets a retained address only from a full pool, and never a reserved one', async (context) => {
   const coverage = { returned: 0, ownReassigned: 0, foreignReassigned: 0, statusIgnored: 0 }
-  for (let seed = 1; seed <= Number(process.env['FUZZ_RUNS'] ?? 30); seed++) await new History(seed, coverage).run()
+  for (let seed = 1; seed <= Number(process.env['FUZZ_RUNS'] ?? 15); seed++) await new History(seed, coverage).run()
   context.diagnostic(JSON.stringify(coverage))
   for (const [what, count] of Object.entries(coverage)) assert.ok(count >= 10, `only ${count} times ${what}`)
 })

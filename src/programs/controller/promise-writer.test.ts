@@ -126,7 +126,8 @@ test('a reservation says who has it since when, and has a Warning when its pool 
   api.apply(KEEPING, reservation('door', { pool: 'p', service: 'shop/web' }), service('a'), service('web'))
   assert.deepEqual(await run(api.open()), { a: '192.0.2.2', web: '192.0.2.1' })
   const { since, ...status } = statusOf(api, 'AddressReservation/metallb-system/door')
-  assert.deepEqual(status, { addresses: ['192.0.2.1'], service: 'shop/web', state: 'InUse', message: '' })
+  const history = { movedFrom: '', movedTo: '', boundServices: ['shop/web'] }
+  assert.deepEqual(status, { addresses: ['192.0.2.1'], service: 'shop/web', state: 'InUse', message: '', ...history })
   assert.ok(Date.parse(String(since)) <= clock.wallMs())
   await run(api.open(), () => api.delete('IPAddressPool', namespace, 'p'))
   const events = api.eventWrites.filter(({ reason }) => reason === 'reservationRefused').map(({ message }) => message)
@@ -151,6 +152,28 @@ test('a directory keeps notes and chosen addresses over a restart', async () => 
   put(pool('p', ['192.0.2.1-192.0.2.9']))
   await run(open())
   assert.deepEqual(readdirSync(join(dir, '.status/addressreservations')), ['metallb-system.door.json'])
+})
+
+test('openDirectory: a speaker reads retained addresses, and those that the controller chose for a reservation', async () => {
+  const dir = scratchDirectory('promises')
+  for (const object of [KEEPING, service('web'), reservation('door', { pool: 'p' })])
+    writeFileSync(join(dir, `${object.metadata.name}.json`), JSON.stringify(object))
+  const source = openDirectory(dir, { namespace, log, role: 'speaker' })
+  const seen = new Map<string, unknown>()
+  await source.start({
+    onEvents: (events) => {
+      for (const { type, object } of events)
+        seen.set(object.metadata.name, type === 'deleted' ? type : fieldsOf(object['status'])['addresses'])
+    },
+    onProblems: () => {},
+  })
+  await run(openDirectory(dir, { namespace, log, role: 'controller' }))
+  await source.refresh()
+  const before = [seen.get('door'), seen.get('service.shop.web')]
+  rmSync(join(dir, '.status/addressreservations/metallb-system.service.shop.web.json'))
+  await source.refresh()
+  await source.stop()
+  assert.deepEqual([...before, seen.get('service.shop.web')], [['192.0.2.1'], ['192.0.2.2'], 'deleted'])
 })
 
 const JUDGED: readonly (readonly [KubeObject, RegExp])[] = [

@@ -28,6 +28,8 @@ export type PromiseWriterOptions = Readonly<{
 
 /** The end of a kept address is looked for at most every second, and at least every hour: the clock may be set. */
 const LOOK_MS = { least: 1000, most: 3_600_000 }
+/** A smaller difference between the wall clock and the monotonic clock is not logged. */
+const MIN_CLOCK_JUMP_MS = 60_000
 /** While the CRD is missing, one note is tried again after this time. */
 const RETRY_MS = 10_000
 
@@ -42,6 +44,8 @@ export class PromiseWriter {
   readonly #deleting = new Set<string>()
   /** Services whose note was not stored, because the CRD is missing. */
   readonly #unstored = new Set<string>()
+  /** The wall clock minus the monotonic clock, when they were last read. */
+  #clockOffsetMs: number
   #retry: Timer | null = null
   #timer: Timer | null = null
   #timerForMs = Number.POSITIVE_INFINITY
@@ -53,6 +57,9 @@ export class PromiseWriter {
     this.#allocator = allocator
     this.#writer = new Writer(sink, log, clock)
     this.#beganMs = clock.wallMs()
+    this.#clockOffsetMs = this.#beganMs - clock.monotonicMs()
+    allocator.notes.onRelease = (service, ips, reason) =>
+      log.info(`${ips.join(' and ')} is no longer kept for ${service}: ${reason}`, { service, ips })
     for (const [name, { reservation }] of promises.reservations) allocator.reservations.set(name, reservation)
     this.#load([...promises.notes.values()].filter((note) => note !== null))
     for (const service of promises.notes.keys()) allocator.notes.changed.add(service)
@@ -69,7 +76,7 @@ export class PromiseWriter {
     const { service, type } = change
     const note = promises.notes.get(service)
     if (type === 'deleted' && !this.#deleting.delete(service)) {
-      notes.forget(service)
+      notes.release(service, 'its AddressReservation was deleted')
       if (services.get(service)) this.#allocator.touch(service)
     }
     // The objects could not be read when the term began, or they come from a backup.
@@ -78,9 +85,24 @@ export class PromiseWriter {
     notes.changed.add(service)
   }
 
+  /** The status of this Service was written, which may complete a move. */
+  onServiceWritten(key: string): void {
+    const { reservations } = this.#allocator
+    reservations.onServiceStored(key)
+    if (reservations.changed.size > 0) this.#options.poke()
+  }
+
   /** Tells the allocator the time. Call it before the allocator is told anything else. */
   advance(): void {
-    this.#allocator.notes.advance(this.#options.clock.wallMs())
+    const { clock, log } = this.#options
+    const [wallMs, monotonicMs] = [clock.wallMs(), clock.monotonicMs()]
+    const jumpMs = wallMs - monotonicMs - this.#clockOffsetMs
+    this.#clockOffsetMs += jumpMs
+    if (Math.abs(jumpMs) >= MIN_CLOCK_JUMP_MS)
+      log.warn('the system clock jumped; no kept address is given up early because of that', {
+        details: { jumpSeconds: Math.round(jumpMs / 1000) },
+      })
+    this.#allocator.notes.advance(wallMs, monotonicMs)
   }
 
   /** Writes what has changed; may be interrupted at each yield. */
@@ -114,7 +136,12 @@ export class PromiseWriter {
 
   #load(stored: readonly AddressNote[]): void {
     this.advance()
-    this.#allocator.notes.load(stored)
+    const services = this.#allocator.notes.load(stored)
+    if (services.length > 0)
+      this.#options.log.warn(
+        `keepFor starts again for ${services.length} kept addresses: it ended while no controller led, or the system clock jumped`,
+        { services: services.slice(0, 10) },
+      )
     for (const { service } of stored) if (this.#options.services.get(service)) this.#allocator.touch(service)
   }
 
@@ -135,13 +162,15 @@ export class PromiseWriter {
   }
 
   #writeState(name: string): void {
-    const { promises, clock, log, namespace } = this.#options
+    const { promises, services, clock, log, namespace } = this.#options
     const [state, stored] = [this.#allocator.reservations.stateOf(name), promises.reservations.get(name)]
     if (!state || !stored) return
+    const history = this.#allocator.reservations.buildHistory(name, (key) => services.get(key)?.held.ips ?? [])
+    const wanted = { ...state, ...history }
     const before = this.#pending.get(name) ?? stored.status
-    if (Object.entries(state).every(([field, value]) => isDeepStrictEqual(before[field], value))) return
+    if (Object.entries(wanted).every(([field, value]) => isDeepStrictEqual(before[field], value))) return
     const since = before['service'] === state.service ? before['since'] : undefined
-    this.#send(name, { ...state, since: since ?? new Date(clock.wallMs()).toISOString() })
+    this.#send(name, { ...wanted, since: since ?? new Date(clock.wallMs()).toISOString() })
     if (state.message === '' || state.message === before['message']) return
     const [object, { uid }, { message }] = [{ kind: RESERVATION, namespace, name }, stored, state]
     this.#writer.event({
@@ -158,7 +187,10 @@ export class PromiseWriter {
     this.#pending.set(name, status)
     this.#writer.status({ object, status, annotations: {} }, (outcome) => {
       if (this.#pending.get(name) === status) this.#pending.delete(name)
-      if (outcome.type === 'written' && outcome.resourceVersion === undefined) promises.wrote(name, status)
+      if (outcome.type === 'written' && outcome.resourceVersion === undefined) {
+        promises.wrote(name, status)
+        if (!isNote(object)) this.take({ reservation: name })
+      }
       if (outcome.type === 'written') this.#tryAgain(this.#unstored)
       else if (outcome.type === 'gone' && isNote(object) && 'state' in status) this.#notStored(serviceOfNote(name))
     })
@@ -197,7 +229,7 @@ export class PromiseWriter {
     this.#timer?.cancel()
     this.#timerForMs = nextEndMs
     if (nextEndMs === Number.POSITIVE_INFINITY) return
-    this.#timer = clock.after(Math.min(Math.max(nextEndMs - clock.wallMs(), LOOK_MS.least), LOOK_MS.most), () => {
+    this.#timer = clock.after(Math.min(Math.max(nextEndMs - clock.monotonicMs(), LOOK_MS.least), LOOK_MS.most), () => {
       this.#timerForMs = Number.POSITIVE_INFINITY
       poke()
     })

@@ -6,6 +6,7 @@ import type { Problem } from '../../lib/problem.ts'
 import { type Fields, fieldsOf } from '../../lib/unchecked.ts'
 import {
   type AddressNote,
+  parseHistory,
   parseNote,
   parseReservation,
   type Reservation,
@@ -69,7 +70,10 @@ export class StoredPromises {
       const note = parseNote(name, status)
       if (note) this.notes.set(note.service, note)
       else this.notes.delete(serviceOfNote(name))
-    } else if (known) this.reservations.set(name, { ...known, status })
+    } else if (known) {
+      const reservation = { ...known.reservation, ...parseHistory({}, status) }
+      this.reservations.set(name, { ...known, reservation, status })
+    }
   }
 
   #takeNote({ type, object }: ObjectEvent): PromiseChange {

@@ -118,6 +118,7 @@ export class Term {
   take({ key, type, isCorrected }: ServiceChange, object: KubeObject): void {
     if (isCorrected) this.#rivals?.corrected(key, object)
     if (type === 'changed') this.#allocator.changed(key)
+    this.#allocator.reservations.onServiceStored(key)
     if (type === 'gone') this.#forget(key, object)
     const foreign = this.#options.services.foreign.get(key)
     if (foreign) this.#allocator.foreign(foreign.service)
@@ -306,6 +307,7 @@ export class Term {
     if (entry.object === base || versionOf(base) === undefined) {
       entry.object = written(entry.object, write, outcome.resourceVersion)
       if (isLatest) entry.held = desired
+      this.#promises.onServiceWritten(key)
     }
     if (isLatest) {
       entry.writing = null

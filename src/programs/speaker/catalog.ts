@@ -2,13 +2,14 @@
 import { isDeepStrictEqual } from 'node:util'
 import { AddressLists } from '../../ipam/address-lists.ts'
 import { formatIp, parseIp } from '../../lib/ip.ts'
-import type { KubeObject, ObjectEvent } from '../../lib/object.ts'
+import { type KubeObject, type ObjectEvent, RESERVATION } from '../../lib/object.ts'
 import type { Problem } from '../../lib/problem.ts'
 import { type Endpoint, parseEndpointSlice } from '../../model/endpoint.ts'
 import { PoolIndex } from '../../model/pool-index.ts'
 import { type AnnouncedService, handles, listedPart, parseService } from '../../model/service.ts'
 import { MixedGates } from '../../plan/gate.ts'
 import type { ReadinessDelay } from './readiness-delay.ts'
+import { ReservationCache } from './reservation-cache.ts'
 
 /** `uid` is that of the Service, '' if a file has it. */
 export type Known = Readonly<{ service: AnnouncedService; uid: string; endpoints: readonly Endpoint[] }>
@@ -32,6 +33,11 @@ export class Catalog {
   /** Only the addresses in pools that list classes: those of our Services, and those of the others. */
   readonly #ours = new AddressLists()
   readonly #others = new AddressLists()
+  readonly #reservations = new ReservationCache((address) => {
+    const ip = parseIp(address)
+    return Boolean(ip && this.#pools.find(ip)?.announceClasses.length)
+  })
+  readonly #namespace: string | undefined
   readonly #classes: readonly string[]
   /** Also those of other classes that have an address: a pool may list their class later. */
   readonly #services = new Map<string, Readonly<{ service: AnnouncedService; uid: string }>>()
@@ -45,7 +51,9 @@ export class Catalog {
   readonly #tracked = new Map<string, Set<string>>()
   readonly #delay: ReadinessDelay | undefined
 
-  constructor({ classes }: { classes: readonly string[] }, delay?: ReadinessDelay) {
+  /** `namespace` is the one whose AddressReservations count. */
+  constructor({ classes, namespace }: { classes: readonly string[]; namespace?: string }, delay?: ReadinessDelay) {
+    this.#namespace = namespace
     this.#delay = delay
     this.#classes = classes
   }
@@ -53,6 +61,7 @@ export class Catalog {
   /** Sets the pools in use. Afterwards, plan all `keys` again. */
   setPools(pools: PoolIndex): void {
     this.#pools = pools
+    this.#reservations.reindex()
     for (const key of this.#services.keys()) this.#index(key)
   }
 
@@ -61,12 +70,15 @@ export class Catalog {
     const present = type === 'applied'
     if (object.kind === 'Service') return this.#takeService(object, present)
     if (object.kind === 'EndpointSlice') return this.#takeSlice(object, present)
+    if (object.kind === RESERVATION && object.metadata.namespace === this.#namespace)
+      return this.#reservations.apply({ type, object }).flatMap((address) => this.#others.all(address))
     return []
   }
 
   get(key: string): Known | undefined {
     const found = this.#services.get(key)
-    const isOurs = (address: string) => this.#ours.first(address, key) !== undefined
+    const isOurs = (address: string) =>
+      this.#ours.first(address, key) !== undefined || !this.#reservations.permits(key, address)
     const service =
       found && (handles(this.#classes, found.service) ? found.service : listedPart(found.service, this.#pools, isOurs))
     if (!found || !service) return undefined

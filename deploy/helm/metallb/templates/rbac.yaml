@@ -224,6 +224,10 @@ rules:
   - apiGroups: [metallb.io]
     resources: [servicel2statuses, servicebgpstatuses, bgpsessionstates]
     verbs: [list, watch, create, delete]
+  # A reserved or retained address is not announced for another tenant's Gateway.
+  - apiGroups: [ipam.metallb.io]
+    resources: [addressreservations]
+    verbs: [list, watch]
   - apiGroups: [metallb.io]
     resources: [configurationstates]
     verbs: [watch]

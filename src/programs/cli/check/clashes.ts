@@ -45,13 +45,8 @@ export function* clashWarnings(subject: Subject): Generator<Problem> {
       yield warning(object, { field: 'metadata.annotations', code: 'healthChecksDiffer', message })
     }
     for (const { reason, message } of clashes.warningsOf(party)) {
-      const [ignored, twice] = CLASH_CODES
-      yield warning(
-        object,
-        reason === ignored
-          ? { field: 'spec.externalIPs', code: ignored, message }
-          : { field: '', code: twice, message },
-      )
+      const code = CLASH_CODES.find((one) => one === reason)
+      if (code) yield warning(object, { field: code === 'externalIPIgnored' ? 'spec.externalIPs' : '', code, message })
     }
   }
 }

@@ -9,6 +9,7 @@ import { metallbObjects, type Subject, warning } from '../../../advice/warnings/
 import { addressesOf } from '../../../ipam/address-lists.ts'
 import { converge } from '../../../ipam/converge.ts'
 import { Ledger } from '../../../ipam/ledger.ts'
+import { findMoveSource } from '../../../ipam/promised.ts'
 import type { Refusal } from '../../../ipam/refusal.ts'
 import { type Request, requestOf } from '../../../ipam/request.ts'
 import { type SharingConflict, Usage } from '../../../ipam/sharing.ts'
@@ -48,7 +49,7 @@ export function* requestWarnings(subject: Subject): Generator<Problem> {
 export function ledgerOf(subject: Subject): Ledger | null {
   if (!poolsAreKnown(subject)) return null
   const ledger = new Ledger(subject.draft.model.pools)
-  for (const service of subject.others ?? []) ledger.reserve(service.key, addressesOf(service))
+  for (const service of subject.others ?? []) ledger.reserveForeign(service.key, addressesOf(service))
   return ledger
 }
 
@@ -119,7 +120,10 @@ function fieldOfAnnotation({ annotations }: Service, name: AnnotationName): stri
 /** The addresses that the Service asks for or has, without those that it gives up in a move. */
 function wishesOf({ service, wanted }: Request, ledger: Ledger | null): readonly string[] {
   const addresses = wanted.ok && wanted.ips.length > 0 ? wanted.ips.map(formatIp) : addressesOf(service)
-  return addresses.filter((address) => ledger?.promises.reservationsOf(address)[0]?.takeFrom !== service.key)
+  return addresses.filter((address) => {
+    const reservation = ledger?.promises.reservationsOf(address)[0]
+    return !reservation || findMoveSource(reservation) !== service.key
+  })
 }
 
 /** Stands for the address of the Service's reservation, if the controller has yet to choose it. */

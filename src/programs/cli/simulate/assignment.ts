@@ -7,6 +7,7 @@
 import { Allocator, type Applicant } from '../../../ipam/allocator.ts'
 import { ALLOCATED_FROM_POOL, withHolding } from '../../../ipam/converge.ts'
 import type { Ledger, PoolCounters } from '../../../ipam/ledger.ts'
+import { isUnannounceable } from '../../../ipam/promised.ts'
 import type { Refusal } from '../../../ipam/refusal.ts'
 import type { ServiceEvent } from '../../../ipam/review.ts'
 import { type NodeNetwork, takenAddresses } from '../../../ipam/taken.ts'
@@ -184,7 +185,9 @@ function assigned(
   return {
     service,
     handled: draft !== undefined,
-    announced: draft ? service : model && listedPart(service, model.poolIndex, (address) => ledger.isLeased(address)),
+    announced: draft
+      ? service
+      : model && listedPart(service, model.poolIndex, (address) => isUnannounceable(ledger, service.key, address)),
     ips: isWhole ? parsed.map(formatIp) : service.ingress.map(({ ip }) => ip),
     pool: (isWhole && parsed.length > 0 && model?.poolIndex.findAll(parsed)?.name) || null,
     refusal: draft?.refusal ?? null,

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Findings about addresses of our pools that Services use without having them from us. */
+
 import type { Finding } from '../../../advice/finding.ts'
 import { addressesOf } from '../../../ipam/address-lists.ts'
 import { Clashes } from '../../../ipam/clashes.ts'
+import { isUnannounceable } from '../../../ipam/promised.ts'
 import { isClassMistaken, whyUnserved, whyWaiting } from '../../../ipam/unserved.ts'
 import { listedPart, type Service } from '../../../model/service.ts'
 import { list } from '../../../model/wording.ts'
@@ -26,7 +28,7 @@ export async function clashesIn(view: ControllerView): Promise<readonly Finding[
     const unserved = whyUnserved(service, model)
     if (unserved) return [warning(service, 'otherClass', unserved.message)]
     if (isClassMistaken(service, model)) return [warning(service, 'otherClass', whyWaiting(service))]
-    const listed = listedPart(service, model.poolIndex, (address) => ledger.isLeased(address))
+    const listed = listedPart(service, model.poolIndex, (address) => isUnannounceable(ledger, service.key, address))
     const addresses = listed ? addressesOf(listed) : []
     if (addresses.length === 0 || announcers?.has(service.key) !== false) return []
     const message = `no speaker announces ${list(addresses)}; check the advertisements of the pool, and the Pods`

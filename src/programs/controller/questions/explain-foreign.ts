@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Whether speakers announce a LoadBalancer of a class that is not ours, and what would make them. */
+
 import { addressesOf } from '../../../ipam/address-lists.ts'
+import { explainNotOwned } from '../../../ipam/clashes.ts'
+import { isUnannounceable } from '../../../ipam/promised.ts'
 import { whyUnserved, whyWaiting } from '../../../ipam/unserved.ts'
 import { classOf, listedPart, type Service } from '../../../model/service.ts'
 import { list } from '../../../model/wording.ts'
@@ -27,7 +30,9 @@ export async function explainForeign(service: Service, { view, cluster, status }
   const unserved = whyUnserved(service, model)
   if (unserved) return { ...common, answer: unserved.message, code: 'otherClass' }
   if (service.ingress.length === 0) return { ...common, answer: whyWaiting(service) }
-  const listed = listedPart(service, model.poolIndex, (address) => ledger.isLeased(address))
+  const notOwned = explainNotOwned(ledger, service)
+  if (notOwned !== null) return { ...common, answer: notOwned, code: 'addressNotOwned' }
+  const listed = listedPart(service, model.poolIndex, (address) => isUnannounceable(ledger, service.key, address))
   const holding = listed && holdingOf(listed, model)
   if (!listed || !holding?.ok) return common
   const [known, speakers] = await Promise.all([cluster.endpoints(service), cluster.speakers()])

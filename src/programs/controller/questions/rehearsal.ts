@@ -72,7 +72,7 @@ export class Rehearsal {
       if (service.key !== this.#stage.key) book(ledger, service)
       if (slices.isOver) await slices.nextTurn()
     }
-    for (const { service } of services.foreign.values()) ledger.reserve(service.key, addressesOf(service))
+    for (const { service } of services.foreign.values()) ledger.reserveForeign(service.key, addressesOf(service))
     this.#ledger = ledger
     this.#pools = pools
     return ledger

@@ -78,12 +78,24 @@ spec:
                 backends:
                   description: The selector of a Service that shared the address with externalTrafficPolicy Local.
                   type: string
+                boundServices:
+                  description: The Services that got the address through this reservation. If one of them has another address
+                    later, it keeps that one.
+                  type: array
+                  items:
+                    type: string
                 keepSeconds:
                   description: How long the address is kept for a deleted Service.
                   type: integer
                   format: int64
                 message:
                   description: What is wrong, or until when the address is kept.
+                  type: string
+                movedFrom:
+                  description: The spec.takeFrom of the last completed move. A completed move never runs again.
+                  type: string
+                movedTo:
+                  description: The spec.service of the last completed move.
                   type: string
                 ports:
                   description: The ports of a Service that shared the address.

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+import { AddressLists } from '../../ipam/address-lists.ts'
+import { isEntitled } from '../../ipam/promised.ts'
+import { Promises } from '../../ipam/promises.ts'
+import { isNote, type ObjectEvent, refOf } from '../../lib/object.ts'
+import { parseNote, parseReservation, serviceOfNote } from '../../model/reservation.ts'
+
+/**
+ * Tracks for whom addresses are reserved or retained, so that a speaker does not announce them for another tenant's Gateway.
+ * An address that will be retained already counts while its Service exists. Otherwise it would be unprotected from the deletion
+ * of the Service until a controller has recorded that.
+ */
+export class ReservationCache {
+  readonly #reservations = new Promises(() => [])
+  /** The retained addresses of each Service. */
+  readonly #retained = new Map<string, readonly string[]>()
+  /** Indexes only those that `#isListed` accepts. In most clusters no pool lists a class, and the index stays empty. */
+  readonly #retainedFor = new AddressLists()
+  readonly #isListed: (address: string) => boolean
+
+  /** `isListed` says whether the pool of an address has spec.announceClasses. Call `reindex` when its answers change. */
+  constructor(isListed: (address: string) => boolean) {
+    this.#isListed = isListed
+  }
+
+  reindex(): void {
+    for (const [service, addresses] of this.#retained) this.#retainedFor.set(service, addresses.filter(this.#isListed))
+  }
+
+  /** Takes an event about an AddressReservation. Returns the addresses whose owner may have changed. */
+  apply({ type, object }: ObjectEvent): readonly string[] {
+    const { name } = object.metadata
+    if (isNote(refOf(object))) {
+      const note = type === 'applied' ? parseNote(name, object['status']) : null
+      return this.#setRetained(serviceOfNote(name), note && note.state !== 'Remembered' ? note.addresses : [])
+    }
+    const before = this.#reservations.reservation(name)
+    const reservation = type === 'applied' ? parseReservation(object) : null
+    this.#reservations.setReservation(name, reservation)
+    return [...(before?.addresses ?? []), ...(reservation?.addresses ?? [])]
+  }
+
+  /** Whether the Service (`namespace/name`) of another class may use the address (canonical text). */
+  permits(service: string, address: string): boolean {
+    return isEntitled(service, this.#reservations.reservationsOf(address)[0], this.#retainedFor.all(address))
+  }
+
+  #setRetained(service: string, addresses: readonly string[]): readonly string[] {
+    const before = this.#retained.get(service) ?? []
+    if (addresses.length === 0) this.#retained.delete(service)
+    else this.#retained.set(service, addresses)
+    this.#retainedFor.set(service, addresses.filter(this.#isListed))
+    return [...before, ...addresses]
+  }
+}
