@@ -7,7 +7,7 @@ import assert from 'node:assert/strict'
 import { LEASE_MS, type Wish } from '../../src/fleet/quorum.ts'
 import { KubeFault, type KubeFaultCode, type KubeRequest } from '../../src/kube/api.ts'
 import { sleep } from '../../src/lib/clock.ts'
-import { fieldsOf, textAt } from '../../src/lib/unchecked.ts'
+import { fieldAt, fieldsOf, listAt, textAt } from '../../src/lib/unchecked.ts'
 import type { LeaseRounds, LeaseRoundsOptions } from '../../src/programs/fleet/strict/lease-rounds.ts'
 import { randomFrom } from '../scenarios/gossip-ring.ts'
 import { SimClock } from './clock.ts'
@@ -19,6 +19,22 @@ const WITHDRAWAL_MS = 4000
 const STEP_MS = 500
 /** A leftover Lease is renewed once more by a slow request, ends, and is taken in a later round. */
 const SETTLED_MS = 2 * LEASE_MS + 10_000
+
+/** An API server that answers within this time must cause no outage. */
+const SLOW_MS = 3000
+/** Speakers ask once a second, and the deadline of a DNS server is rounded down to a second. */
+const RESERVE_MS = 2000
+
+/** The delays of a request and of its answer, in ms, for a request that is sent at `nowMs`. */
+type Latency = (random: () => number, nowMs: number) => readonly [number, number]
+const SLOW_LATENCIES: readonly Latency[] = [
+  () => [SLOW_MS, 0],
+  () => [0, SLOW_MS],
+  (random) => [(random() * SLOW_MS) / 2, (random() * SLOW_MS) / 2],
+  (random) => [random() < 0.5 ? SLOW_MS : 0, 0],
+  // The process is stopped for 2.7 s of every 3 s.
+  (_, nowMs) => [Math.max(0, 2700 - (nowMs % 3000)), 5],
+]
 
 type Open = (options: LeaseRoundsOptions) => LeaseRounds
 
@@ -37,11 +53,26 @@ class LeaseStore {
     if (method === 'POST' && this.lease) return fault('alreadyExists')
     if (method !== 'POST' && !this.lease) return fault('notFound')
     if (method === 'GET') return this.lease
+    if (method === 'PATCH') return this.#patch(body)
     if (method === 'PUT' && textAt(body, 'metadata', 'resourceVersion') !== `${this.#version}`) return fault('conflict')
     this.#version++
     if (method === 'POST') this.#uid = `${this.#name}${this.#version}`
     const metadata = { ...fieldsOf(fieldsOf(body)['metadata']), uid: this.#uid, resourceVersion: `${this.#version}` }
     this.lease = { ...fieldsOf(body), metadata }
+    return this.lease
+  }
+
+  /** Applies a JSON patch (RFC 6902) completely or not at all. */
+  #patch(operations: unknown): unknown {
+    const lease = structuredClone(this.lease)
+    for (const operation of listAt({ operations }, 'operations')) {
+      const keys = textAt(operation, 'path').split('/').slice(1)
+      const key = (keys.pop() ?? '').replaceAll('~1', '/')
+      const [parent, value] = [keys.reduce<unknown>((at, one) => fieldAt(at, one), lease), fieldAt(operation, 'value')]
+      if (textAt(operation, 'op') !== 'test') Object.assign(fieldsOf(parent), { [key]: value })
+      else if (fieldAt(parent, key) !== value) return fault('invalid')
+    }
+    this.lease = { ...lease, metadata: { ...fieldsOf(lease?.['metadata']), resourceVersion: `${++this.#version}` } }
     return this.lease
   }
 }
@@ -55,6 +86,8 @@ class History {
   readonly stores = new Map(SERVERS.map((name) => [name, new LeaseStore(name)]))
   /** By `cluster server`: the longest delay in each direction; Infinity: cut. */
   readonly delays = new Map<string, number>()
+  /** By API server: replaces the delays of all requests that are not cut. */
+  readonly latencies = new Map<string, Latency>()
   readonly members: readonly string[]
   readonly rounds = new Map<string, LeaseRounds>()
   /** By cluster: until when its speakers may announce. They outlive their fleet controller. */
@@ -74,20 +107,26 @@ class History {
   }
 
   restart(self: string, wish: Wish): void {
-    const { clock, members } = this
     this.rounds.get(self)?.close()
+    this.rounds.set(self, this.startReplica(self, wish))
+  }
+
+  /** Starts one more fleet controller that writes the Leases for this cluster. */
+  startReplica(self: string, wish: Wish): LeaseRounds {
+    const { clock, members } = this
     const [offsetMs, rate] = [this.#random() * 1e6, 1 + this.#random() * 0.02]
     const all = SERVERS.map((name) => ({ name, api: { request: (one: KubeRequest) => this.#send(self, name, one) } }))
     const bootMs = () => offsetMs + clock.monotonicMs() * rate
     const rounds = this.#open({ self, servers: { all }, writes: () => true, clock, bootMs, onChange() {} })
     rounds.candidacy = { members, wish }
-    this.rounds.set(self, rounds)
+    return rounds
   }
 
   disturb(): void {
     const { members } = this
     const [cluster, server] = [this.pick(members), this.pick(SERVERS)]
-    const delay = () => this.delays.set(`${cluster} ${server}`, this.pick([5, 5, 1000, 20_000, Infinity, Infinity]))
+    const delay = () =>
+      this.delays.set(`${cluster} ${server}`, this.pick([5, 5, 1000, 2500, 20_000, Infinity, Infinity]))
     const wish = () =>
       Object.assign(this.rounds.get(cluster) ?? {}, { candidacy: { members, wish: this.pick(WISHES) } })
     const restart = () => this.restart(cluster, this.pick(WISHES))
@@ -116,9 +155,10 @@ class History {
   async #send(cluster: string, server: string, request: KubeRequest): Promise<unknown> {
     const mostMs = this.delays.get(`${cluster} ${server}`) ?? 5
     const exchange = async () => {
-      await sleep(this.clock, this.#random() * mostMs)
+      const slow = this.latencies.get(server)?.(this.#random, this.clock.monotonicMs())
+      await sleep(this.clock, slow?.[0] ?? this.#random() * mostMs)
       const answer = this.stores.get(server)?.answer(request)
-      await sleep(this.clock, this.#random() * mostMs)
+      await sleep(this.clock, slow?.[1] ?? this.#random() * mostMs)
       return answer
     }
     const timeout = sleep(this.clock, request.timeoutMs ?? 0).then(() => fault('timeout'))
@@ -137,7 +177,7 @@ export async function checkLeaseHistories(count: number, open: Open): Promise<vo
 
 /**
  * Plays one history. Throws if two clusters serve at once, or if nobody serves after the faults have ended, or if the holder
- * then stops because any one API server is away.
+ * then stops because any one API server is away, or because the others answer slowly.
  */
 async function play(random: () => number, open: Open): Promise<void> {
   const history = new History(random, open)
@@ -154,5 +194,19 @@ async function play(random: () => number, open: Open): Promise<void> {
   for (const cluster of members) delays.set(`${cluster} ${away}`, Infinity)
   const [holder = 'nobody'] = await history.pass(2 * LEASE_MS)
   assert.ok(eager.includes(holder), `${holder} serves all the time, and ${eager.join(' or ')} should`)
+  if (random() < 0.5) delays.clear()
+  await checkSlowApiServers(history, holder)
   for (const one of rounds.values()) one.close()
+}
+
+/** While its own API server is slow, leader election may let a second replica of the holder write, too. */
+async function checkSlowApiServers(history: History, holder: string): Promise<void> {
+  for (const server of SERVERS) history.latencies.set(server, history.pick(SLOW_LATENCIES))
+  const second = history.pick([true, false]) ? history.startReplica(holder, 'take') : null
+  for (let passedMs = 0; passedMs < 3 * LEASE_MS; passedMs += STEP_MS) {
+    await history.pass(STEP_MS)
+    const leftMs = history.rounds.get(holder)?.leftMs ?? 0
+    assert.ok(leftMs > RESERVE_MS, `after ${passedMs} ms of slow answers, ${holder} has only ${leftMs} ms left`)
+  }
+  second?.close()
 }
