@@ -43,12 +43,17 @@ export type Wish = 'take' | 'keep' | 'leave'
 export type RoundTrip = Readonly<{ sentMs: number; answeredMs: number }>
 
 /**
- * What is known after the answer to a read or a write. A new version is younger than the last request that showed the old one.
+ * What is known after the answer to a read. A new version is younger than the last request that showed the old one.
  * The first version that we see may have any age.
  */
 export function afterAnswer(before: Vote | undefined, lease: StrictLease, { sentMs, answeredMs }: RoundTrip): Vote {
   if (before?.version === lease.version && before.uid === lease.uid) return { ...before, askedMs: sentMs }
   return { ...lease, notBeforeMs: before?.askedMs ?? Number.NEGATIVE_INFINITY, notAfterMs: answeredMs, askedMs: sentMs }
+}
+
+/** Returns what is known after our own write has succeeded: the new version is not older than the request. */
+export function recordWrite(lease: StrictLease, { sentMs, answeredMs }: RoundTrip): Vote {
+  return { ...lease, notBeforeMs: sentMs, notAfterMs: answeredMs, askedMs: sentMs }
 }
 
 /** Until when the cluster surely holds two Leases; a time in the past: it does not. */

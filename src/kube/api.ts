@@ -4,6 +4,8 @@ import { Fault } from '../lib/fault.ts'
 
 export const JSON_TYPE = 'application/json'
 export const MERGE_PATCH = 'application/merge-patch+json'
+/** A list of operations (RFC 6902). If a `test` operation fails, nothing changes and the answer is 422. */
+export const JSON_PATCH = 'application/json-patch+json'
 /** As a merge patch, but lists such as `webhooks` are merged by name. Not for custom resources. */
 export const STRATEGIC_PATCH = 'application/strategic-merge-patch+json'
 /** Server-side apply; JSON is valid YAML. Accepts the query parameters `fieldManager` and `force`. */

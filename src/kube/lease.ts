@@ -95,6 +95,11 @@ export class LeaderElection {
     return this.#isFollowing && this.#options.bootMs() < this.#state.heldUntilMs
   }
 
+  /** Whether the Lease named us when it was last read. A slow API server may accept our writes and answer too late to lead. */
+  get isNamedHolder(): boolean {
+    return this.#state.record?.holder === this.#state.self.identity
+  }
+
   /** The last known holder of the Lease; '' if there is none. */
   get holder(): string {
     return this.#state.record?.holder ?? ''

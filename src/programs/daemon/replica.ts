@@ -79,6 +79,11 @@ export class Replica {
     return !this.#isLeaving && this.#lease.mayWrite()
   }
 
+  /** Whether the Lease named this replica when it was last read, even if it is not sure enough to lead. */
+  get isNamedHolder(): boolean {
+    return this.#lease.isNamedHolder
+  }
+
   /** Whether another replica is known to lead now. While the API server is away, none is. */
   follows(): boolean {
     return this.#lease.isHeldByAnother()

@@ -17,6 +17,7 @@ import { formatIp, type Ip } from '../../lib/ip.ts'
 import type { ObjectEvent } from '../../lib/object.ts'
 import { supervise } from '../../lib/supervise.ts'
 import { fieldsOf } from '../../lib/unchecked.ts'
+import { FLEET_PERMITS } from '../../model/fleet.ts'
 import type { DaemonBase, Startable } from '../daemon/daemon.ts'
 import type { OpenApi } from '../daemon/open-api.ts'
 import { podOf } from '../daemon/own-pod.ts'
@@ -59,7 +60,10 @@ export function openReplica(flags: FleetFlags, around: Around): Startable & Read
   const podsOf: Common['podsOf'] = (server) => (isInitial || replica.follows() ? null : pods.of(server))
   // The last leader then goes on renewing the Leases of strict GlobalServices.
   let hasLed = false
-  const ledLast = () => hasLed && !replica.follows()
+  const ledLast = () => {
+    hasLed ||= replica.isNamedHolder
+    return hasLed && !replica.follows()
+  }
   const parts = openParts(flags, { ...place, writer, leads, podsOf, ledLast })
   const { own, others, leaseServers, fleet, pools } = parts
   const sources = {
@@ -132,10 +136,11 @@ function openParts(flags: FleetFlags, place: Common) {
   const prober = new Prober({ clock, random: Math.random, onChange: onSight })
   const witness = openWitness(flags, clock, onChange)
   const leaseServers = new LeaseServers()
-  const strict = new Strict({
+  const strict: Strict = new Strict({
     ...common,
     servers: leaseServers,
-    writes: place.ledLast,
+    // While our API server is slow, a new leader may be unable to redirect the speakers. The replica that they ask goes on.
+    writes: (key) => place.ledLast() || own.service(key)?.metadata.annotations[FLEET_PERMITS] === strict.issuer,
     podIp: flags['pod-ip'],
     bootMs,
     onChange,

@@ -1,5 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Reads the three Leases of one strict GlobalService every two seconds, and writes those that fleet/quorum.ts chooses. */
+/**
+ * Polls the three Leases of one strict GlobalService every two seconds, and writes those that fleet/quorum.ts chooses.
+ *
+ * Each API server has its own loop, so a slow or dead one does not delay the others, and a renewal is a single request. If every
+ * answer takes 3 s, the next renewal is confirmed 6 s after the last one was sent, which leaves 4 s of SURE_MS.
+ */
+import { randomUUID } from 'node:crypto'
 import {
   API_SERVERS,
   afterAnswer,
@@ -7,6 +13,8 @@ import {
   isOfOthers,
   LEASE_MS,
   leasesToWrite,
+  type Poll,
+  recordWrite,
   type StrictLease,
   sureUntilMs,
   type Vote,
@@ -14,7 +22,7 @@ import {
 } from '../../../fleet/quorum.ts'
 import { isName } from '../../../fleet/report.ts'
 import { type LeaseView, leaseProblem } from '../../../fleet/strict.ts'
-import { KubeFault, type KubeRequest, orNull } from '../../../kube/api.ts'
+import { JSON_PATCH, type KubeApi, KubeFault, type KubeFaultCode, type KubeRequest, orNull } from '../../../kube/api.ts'
 import { LEASES, pathOf } from '../../../kube/resource.ts'
 import { type Clock, sleep } from '../../../lib/clock.ts'
 import { supervise } from '../../../lib/supervise.ts'
@@ -25,15 +33,20 @@ import type { LeaseServer } from './lease-servers.ts'
 /** As in deploy/manifests/leases.yaml. */
 const NAMESPACE = 'metallb-leases'
 const API_SERVERS_ANNOTATION = 'fleet.metallb.io/api-servers'
+/** Unique for each write, so that the API server never skips a renewal because another replica wrote the same content. */
+const WRITE_ID_ANNOTATION = 'fleet.metallb.io/write-id'
 const ROUND_MS = 2000
-const TIMEOUT_MS = 1500
+/** Longer than the 3 s that a slow API server may take, and short enough to repeat a lost renewal within SURE_MS. */
+const TIMEOUT_MS = 4000
+/** A renewal that is refused like this is followed by a read, which shows what has become of the Lease. */
+const REFUSALS: ReadonlySet<KubeFaultCode> = new Set(['invalid', 'notFound', 'conflict', 'forbidden'])
 
 export type LeaseRoundsOptions = Readonly<{
   /** Name of our own cluster. */
   self: string
   servers: Readonly<{ all: readonly LeaseServer[] }>
-  /** Whether this replica writes the Leases. All replicas read them. */
-  writes(): boolean
+  /** Whether this replica writes the Leases of the GlobalService `namespace/name`. All replicas read them. */
+  writes(service: string): boolean
   clock: Clock
   /** Milliseconds on a clock that also runs while the machine sleeps. */
   bootMs(): number
@@ -44,6 +57,8 @@ export type LeaseRoundsOptions = Readonly<{
 /** What our cluster wants of a GlobalService with these members. */
 export type Candidacy = Readonly<{ members: readonly string[]; wish: Wish }>
 
+type UsableServer = Readonly<{ name: string; api: Pick<KubeApi, 'request'> }>
+
 export class LeaseRounds {
   candidacy: Candidacy = { members: [], wish: 'leave' }
   /** What the last round found. */
@@ -53,14 +68,16 @@ export class LeaseRounds {
   /** By API server, also if it does not answer any more. */
   readonly #votes = new Map<string, Vote>()
   /** By API server: why the last request failed, and whether a request failed in the round before, too. */
-  #failures = new Map<string, Readonly<{ why: string; isLasting: boolean }>>()
+  readonly #failures = new Map<string, Readonly<{ why: string; isLasting: boolean }>>()
+  /** API servers with a request in progress. Answers must be recorded in the order of their requests. */
+  readonly #busy = new Set<string>()
   readonly #closing = new AbortController()
 
   /** `service` is `namespace/name`. */
   constructor(service: string, options: LeaseRoundsOptions) {
     this.#service = service
     this.#options = options
-    supervise(`the Leases of ${service}`, this.#run())
+    for (let index = 0; index < API_SERVERS; index++) supervise(`the Leases of ${service}`, this.#run(index))
   }
 
   /** How much longer our cluster surely holds two Leases, in ms; 0 or less: it does not. */
@@ -74,73 +91,122 @@ export class LeaseRounds {
     this.#closing.abort()
   }
 
-  async #run(): Promise<void> {
-    const { clock, onChange } = this.#options
+  /** Polls the API server at this position in the list of Secrets. */
+  async #run(index: number): Promise<void> {
+    const { clock, servers, onChange } = this.#options
     const { signal } = this.#closing
     while (!signal.aborted) {
       const beganMs = clock.monotonicMs()
-      await this.#round()
-      if (!signal.aborted) onChange(this.#service)
+      // Of four API servers, each of two clusters could hold two.
+      const server = servers.all.length === API_SERVERS ? servers.all[index] : undefined
+      if (server && !this.#busy.has(server.name)) await this.#round(server)
+      const hasChanged = this.#updateView()
+      if (!signal.aborted && (hasChanged || index === 0)) onChange(this.#service)
       await sleep(clock, beganMs + ROUND_MS - clock.monotonicMs(), signal)
     }
   }
 
-  async #round(): Promise<void> {
-    const { self, servers, writes, clock, bootMs } = this.#options
-    const names = servers.all.map(({ name }) => name)
-    const apiServers = names.join(',')
-    // Of four API servers, each of two clusters could hold two.
-    const asked = names.length === API_SERVERS ? servers.all : []
-    for (const name of this.#votes.keys()) if (!names.includes(name)) this.#votes.delete(name)
-    const failed = new Map<string, string>()
-    const read = { method: 'GET', path: this.#path } as const
-    await Promise.all(asked.map((server) => this.#send(server, read, failed)))
-    const answering = asked.filter(({ name }) => !failed.has(name))
-    const poll = () => {
-      const votes = answering.flatMap(({ name }) => this.#votes.get(name) ?? [])
-      return { members: this.candidacy.members, votes, nowMs: bootMs() }
-    }
-    const due = writes() ? leasesToWrite(poll(), { self, wish: this.candidacy.wish, apiServers }) : []
-    await Promise.all(
-      answering.flatMap((server) => {
-        const over = due.find((vote) => vote === this.#votes.get(server.name))
-        return over ? this.#send(server, this.#write(over, apiServers), failed) : []
-      }),
-    )
-    this.#failures = new Map([...failed].map(([name, why]) => [name, { why, isLasting: this.#failures.has(name) }]))
-    const lasting = [...this.#failures].flatMap(([name, { why, isLasting }]) => (isLasting ? { name, why } : []))
-    const { votes } = poll()
-    const strangers = votes.filter((vote) => vote.holder !== self && isOfOthers(vote, apiServers))
-    const uids = votes.flatMap(({ uid }) => uid || [])
-    const { leftMs } = this
-    this.view = {
-      first: frontRunner(poll()),
-      sureUntilWallMs: leftMs > 0 ? clock.wallMs() + leftMs : null,
-      problem: leaseProblem({ names, failures: lasting, strangers, hasTwins: new Set(uids).size < uids.length }),
-    }
+  async #round(server: LeaseServer): Promise<void> {
+    const { name, api } = server
+    this.#busy.add(name)
+    const failedBefore = this.#failures.has(name)
+    const why = typeof api === 'string' ? api : await this.#reconcile({ name, api })
+    if (why === null) this.#failures.delete(name)
+    else this.#failures.set(name, { why, isLasting: failedBefore })
+    this.#busy.delete(name)
   }
 
-  /** Takes the Lease of the answer, or notes in `failed` why there is no answer. */
-  async #send({ name, api }: LeaseServer, request: KubeRequest, failed: Map<string, string>): Promise<void> {
-    if (typeof api === 'string') return void failed.set(name, api)
-    const { bootMs } = this.#options
-    const sentMs = bootMs()
+  /** Renews the Lease in one API server, or reads it and writes it if that is due. Returns why that failed, or null. */
+  async #reconcile(server: UsableServer): Promise<string | null> {
+    const findDue = () => this.#findDueVote(server.name)
     try {
-      const sending = api.request({ ...request, timeoutMs: TIMEOUT_MS, signal: this.#closing.signal })
-      const lease = leaseIn(await (request.method === 'GET' ? orNull(sending) : sending))
-      this.#votes.set(name, afterAnswer(this.#votes.get(name), lease, { sentMs, answeredMs: bootMs() }))
+      const isRenewal = !this.#failures.has(server.name) && findDue()?.holder === this.#options.self
+      if (isRenewal && (await this.#renew(server))) return null
+      await this.#send(server, { method: 'GET', path: this.#path })
+      const over = findDue()
+      if (over) await this.#send(server, this.#write(over))
+      return null
     } catch (thrown) {
       if (!(thrown instanceof KubeFault)) throw thrown
       // Somebody else was faster, and the next round shows who.
-      if (!['conflict', 'alreadyExists'].includes(thrown.kind.code)) failed.set(name, withoutRequest(thrown.message))
+      return ['conflict', 'alreadyExists'].includes(thrown.kind.code) ? null : withoutRequest(thrown.message)
     }
   }
 
-  /** The API server refuses this request if the Lease is not `over` any more. */
-  #write({ version }: Vote, apiServers: string): KubeRequest {
+  /**
+   * Renews the Lease if our cluster still holds it, and returns whether it did. The condition is the holder and not the
+   * resourceVersion, so neither a renewal whose answer was lost nor one by another replica causes a conflict.
+   */
+  async #renew(server: UsableServer): Promise<boolean> {
+    const { annotations, renewTime } = this.#stamp()
+    const body = [
+      { op: 'test', path: '/spec/holderIdentity', value: this.#options.self },
+      { op: 'add', path: '/spec/renewTime', value: renewTime },
+      { op: 'add', path: '/metadata/annotations', value: annotations },
+    ]
+    try {
+      await this.#send(server, { method: 'PATCH', path: this.#path, contentType: JSON_PATCH, body })
+      return true
+    } catch (thrown) {
+      if (thrown instanceof KubeFault && REFUSALS.has(thrown.kind.code)) return false
+      throw thrown
+    }
+  }
+
+  /** Returns the last known Lease of this API server, if this replica has to write it now. */
+  #findDueVote(name: string): Vote | undefined {
+    const { self, writes } = this.#options
+    if (!writes(this.#service)) return undefined
+    const due = leasesToWrite(this.#poll(name), { self, wish: this.candidacy.wish, apiServers: this.#names.join(',') })
+    return due.find((vote) => vote === this.#votes.get(name))
+  }
+
+  /** The Leases of the API servers whose last round succeeded, and that of `answered`, which is in a round now. */
+  #poll(answered?: string): Poll {
+    const names = this.#names.length === API_SERVERS ? this.#names : []
+    const answering = names.filter((name) => name === answered || !this.#failures.has(name))
+    const votes = answering.flatMap((name) => this.#votes.get(name) ?? [])
+    return { members: this.candidacy.members, votes, nowMs: this.#options.bootMs() }
+  }
+
+  /** Returns whether the view has changed in a way that routes, DNS servers or the status show. */
+  #updateView(): boolean {
     const { self, clock } = this.#options
-    const annotations = { [API_SERVERS_ANNOTATION]: apiServers }
-    const renewTime = new Date(clock.wallMs()).toISOString().replace('Z', '000Z') // MicroTime
+    const names = this.#names
+    for (const byServer of [this.#votes, this.#failures]) {
+      for (const name of byServer.keys()) if (!names.includes(name)) byServer.delete(name)
+    }
+    const failures = names.flatMap((name) => {
+      const failure = this.#failures.get(name)
+      return failure?.isLasting ? { name, why: failure.why } : []
+    })
+    const poll = this.#poll()
+    const strangers = poll.votes.filter((vote) => vote.holder !== self && isOfOthers(vote, names.join(',')))
+    const uids = poll.votes.flatMap(({ uid }) => uid || [])
+    const { leftMs, view: before } = this
+    this.view = {
+      first: frontRunner(poll),
+      sureUntilWallMs: leftMs > 0 ? clock.wallMs() + leftMs : null,
+      problem: leaseProblem({ names, failures, strangers, hasTwins: new Set(uids).size < uids.length }),
+    }
+    return summarizeView(before) !== summarizeView(this.view)
+  }
+
+  /** Records the Lease of the answer. Throws KubeFault. */
+  async #send({ name, api }: UsableServer, request: KubeRequest): Promise<void> {
+    const { bootMs } = this.#options
+    const sentMs = bootMs()
+    const isRead = request.method === 'GET'
+    const sending = api.request({ ...request, timeoutMs: TIMEOUT_MS, signal: this.#closing.signal })
+    const lease = leaseIn(await (isRead ? orNull(sending) : sending))
+    const trip = { sentMs, answeredMs: bootMs() }
+    this.#votes.set(name, isRead ? afterAnswer(this.#votes.get(name), lease, trip) : recordWrite(lease, trip))
+  }
+
+  /** The API server refuses this request if the Lease is not `over` any more. */
+  #write({ version }: Vote): KubeRequest {
+    const { self } = this.#options
+    const { annotations, renewTime } = this.#stamp()
     const body = {
       apiVersion: `${LEASES.group}/${LEASES.version}`,
       kind: LEASES.kind,
@@ -152,6 +218,18 @@ export class LeaseRounds {
       : { method: 'PUT', path: this.#path, body }
   }
 
+  /** Returns the fields that every write sets. */
+  #stamp(): Readonly<{ annotations: Readonly<Record<string, string>>; renewTime: string }> {
+    return {
+      annotations: { [API_SERVERS_ANNOTATION]: this.#names.join(','), [WRITE_ID_ANNOTATION]: randomUUID() },
+      renewTime: new Date(this.#options.clock.wallMs()).toISOString().replace('Z', '000Z'), // MicroTime
+    }
+  }
+
+  get #names(): readonly string[] {
+    return this.#options.servers.all.map(({ name }) => name)
+  }
+
   get #name(): string {
     return this.#service.replace('/', '.')
   }
@@ -159,6 +237,10 @@ export class LeaseRounds {
   get #path(): string {
     return pathOf(LEASES, { namespace: NAMESPACE, name: this.#name })
   }
+}
+
+function summarizeView({ first, sureUntilWallMs, problem }: LeaseView): string {
+  return `${first} ${Math.floor((sureUntilWallMs ?? 0) / 1000)} ${problem?.message}`
 }
 
 /** Another cluster wrote the Lease, and its names go into our status. */

@@ -47,7 +47,7 @@ export class Strict {
     const known = this.#services.get(key) ?? { rounds: new LeaseRounds(key, this.#options), dueMs: nowMs + SURE_MS }
     this.#services.set(key, known)
     this.#listen()
-    if (!writes()) known.dueMs = nowMs + (known.rounds.leftMs > 0 ? HANDOVER_MS : SURE_MS)
+    if (!writes(key)) known.dueMs = nowMs + (known.rounds.leftMs > 0 ? HANDOVER_MS : SURE_MS)
     const { view } = known.rounds
     const unasked = nowMs >= known.dueMs ? this.#unasked() : null
     return { ...view, problem: unasked ?? view.problem }
