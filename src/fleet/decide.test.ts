@@ -47,16 +47,18 @@ const CASES: readonly Case[] = [
   ['the minute begins again with each failure', LATER, '-a +a 50 -a +a 50 >b 20 >a'],
 ]
 
-for (const [name, service, story] of CASES) {
-  test(`${name}: ${story}`, () => {
-    const fleet = new FleetModel({ names: ['a', 'b', 'c'], service })
+function playStory(names: readonly string[], service: Policy, story: string): void {
+  const fleet = new FleetModel({ names, service })
+  fleet.settle()
+  for (const [index, word] of story.split(' ').entries()) {
+    if (word.startsWith('>')) assert.equal(fleet.serving, word.slice(1), `at word ${index}, ${word}`)
+    else happen(fleet, word)
     fleet.settle()
-    for (const word of story.split(' ')) {
-      if (word.startsWith('>')) assert.equal(fleet.serving, word.slice(1), `after ${word}`)
-      else happen(fleet, word)
-      fleet.settle()
-    }
-  })
+  }
+}
+
+for (const [name, service, story] of CASES) {
+  test(`${name}: ${story}`, () => playStory(['a', 'b', 'c'], service, story))
 }
 
 test('two clusters without a witness: a cut link looks like a lost cluster, and moves nothing either', () => {
@@ -69,6 +71,19 @@ test('two clusters without a witness: a cut link looks like a lost cluster, and 
   fleet.settle()
   assert.equal(fleet.serving, 'a')
 })
+
+const WITHOUT_WITNESS: readonly Case[] = [
+  ['a partition does not undo a failover', MANUAL, '-a +a >b a/b 10 >b 3600 >b a|b >b 60 >b'],
+  ['nor does a restart of the preferred cluster during the partition', MANUAL, '-a +a a/b 10 ra 10 >b a|b 10 >b'],
+  ['nor its recovery during the partition', MANUAL, '-a >b a/b 10 +a 10 >b a|b 10 >b'],
+  ['a partition does not shorten a timed failback', LATER, '-a +a a/b 10 >b 20 >b 50 >a a|b 10 >a'],
+  ['a lost holder does not get the traffic back', MANUAL, '-a +a >b xb >a 10 >a ob >a 60 >a'],
+  ['a holder that fails during the partition gives way', MANUAL, '-a +a a/b 10 -b >a a|b >a +b >a'],
+  ['a holder that is drained during the partition gives way', MANUAL, '-a +a a/b 10 ~b >a a|b >a =b >a'],
+]
+for (const [name, service, story] of WITHOUT_WITNESS) {
+  test(`two clusters without a witness: ${name}: ${story}`, () => playStory(['a', 'b'], service, story))
+}
 
 test('two clusters with a witness: a cut link moves nothing, a lost cluster does', () => {
   const fleet = new FleetModel({ names: ['a', 'b'], service: MANUAL, hasWitness: true })
