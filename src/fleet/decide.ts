@@ -8,6 +8,9 @@
  * because a link is cut, routers prefer the first of the two in the order. A cluster takes the traffic only some seconds after
  * it has lost the holder, and only if it knows that it is not cut off itself.
  *
+ * Of two clusters without a witness, neither can know that. So the preferred one does not outrank a holder that it has lost. It
+ * announces the backup rank, which wins only if the routes of the holder are really gone (`isBackingUp`).
+ *
  * The first rank is kept free. A cluster that fails, and whose fleet controller or API server is gone, keeps its routes. Then
  * the next one takes this rank, and has the traffic.
  */
@@ -112,12 +115,44 @@ function rankOf(flaw: MemberFlaw, situation: Situation): number | null {
   const isBad = flaw === 'failing' || (flaw === 'drained' && !isHandingOver(situation))
   if (service.policy !== 'failover' && !isBad) return null
   const hasTurn = service.failbackMs === 0 || flaw === 'drained' || holds(situation)
-  const rank = rankIn(isBad ? flaw : hasTurn ? 'holding' : 'waiting', self, situation)
+  const usual = rankIn(isBad ? flaw : hasTurn ? 'holding' : 'waiting', self, situation)
+  const rank = flaw === null && isBackingUp(hasTurn, situation) ? computeBackupRank(situation) : usual
   return (flaw === null || flaw === 'drained') && isStandIn(rank, situation) ? 0 : rank
 }
 
+function isPairWithoutWitness({ members, hasWitness }: Situation): boolean {
+  return members.length === 2 && !hasWitness
+}
+
+/**
+ * The rank by which the preferred cluster of a pair says that it serves if the other one is gone. It is the rank that it would have
+ * if it were drained: worse than that of a healthy peer, and better than that of a drained or failing one.
+ */
+function computeBackupRank(situation: Situation): number {
+  return rankIn('drained', situation.members[0] ?? '', situation)
+}
+
+/**
+ * Whether our cluster is the preferred one of a pair without a witness, and has lost a peer that may still have the traffic.
+ * `hasTurn`: by the usual rules it would take the traffic now. It goes on until it reads the peer again, so that a peer that
+ * restarts sees the backup rank, and leaves the traffic here.
+ */
+function isBackingUp(hasTurn: boolean, situation: Situation): boolean {
+  const { service, self, members, reports, others, before, fineSinceMs, nowMs } = situation
+  const [peer] = others
+  if (!isPairWithoutWitness(situation) || self !== members[0] || !peer || reports.has(peer.name)) return false
+  if (!before?.route.announces || isHeldAt(before.route.rank, members)) return false
+  const { failbackMs } = service
+  if (failbackMs !== 'manual' && nowMs - (fineSinceMs.get(self) ?? nowMs) >= failbackMs) return false
+  const wasBackingUp = before.route.rank === computeBackupRank(situation)
+  return peer.flaw === 'unknown' ? hasTurn || wasBackingUp : wasBackingUp && !hasTurn
+}
+
 /** A drained cluster keeps the traffic until another one has it, or it would take it back when its drain ends at once. */
-function isHandingOver({ service, members, before, others }: Situation): boolean {
+function isHandingOver(situation: Situation): boolean {
+  const { service, members, before, others } = situation
+  // A peer with the backup rank would wait for us for as long as the partition lasts.
+  if (isPairWithoutWitness(situation) && others.some(({ flaw }) => flaw === 'unknown')) return false
   const hadIt = before?.route.announces === true && isHeldAt(before.route.rank, members)
   return (
     service.failbackMs !== 0 && hadIt && !others.some((other) => other.flaw === null && isHeldAt(other.rank, members))
@@ -190,6 +225,9 @@ function holds(situation: Situation): boolean {
     const isDue = failbackMs !== 'manual' && isFineFor(self, failbackMs + RETURN_MS)
     return (holders.length === 0 || isDue) && preferred.length === 0 && knowsOthers(situation)
   }
+  const isBackup = ({ name, flaw, rank }: Choice) =>
+    flaw === null && isPreferred(name) && rank === computeBackupRank(situation)
+  if (before.isRestored && isPairWithoutWitness(situation) && others.some(isBackup)) return false
   // Two hold it after a link was cut, or when a lost cluster comes back, which then gives way.
   if (holders.some(({ name }) => before.isRestored || (isPreferred(name) && isFineFor(name, RETURN_MS)))) return false
   return failbackMs === 'manual' || !preferred.some((name) => isFineFor(name, failbackMs))

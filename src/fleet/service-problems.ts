@@ -25,6 +25,6 @@ type Setup = Readonly<{ service: GlobalService; members: readonly string[]; hasW
 /** What works now, and may go wrong. Of two clusters without a witness, neither can tell whether it is the one that is cut off. */
 export function warningsOf({ service, members, hasWitness }: Setup): readonly ServiceProblem[] {
   if (service.failbackMs === 0 || members.length !== 2 || hasWitness || service.isStrict) return []
-  const message = `if the link between ${members.join(' and ')} is cut, ${members[0]} may take the traffic back before its failback is due; give both clusters a witness (fleet.witness in the chart)`
+  const message = `if the link between ${members.join(' and ')} is cut, each takes the other for lost, so hostnames and the balancer lead to both, and a restart of a fleet controller may then move the traffic before its failback is due; give both clusters a witness (fleet.witness in the chart)`
   return [{ code: 'failbackWithoutWitness', message }]
 }
