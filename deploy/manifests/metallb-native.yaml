@@ -1046,6 +1046,11 @@ spec:
           status:
             description: The state of the session.
             properties:
+              bfdDetectionTime:
+                description: How long the router waits for a BFD packet from this
+                  node, as negotiated, such as 900ms; empty unless both BGP and BFD
+                  are up.
+                type: string
               bfdStatus:
                 description: State of the BFD session with this router, up or down;
                   N/A if the BGPPeer has no bfdProfile.
@@ -1057,6 +1062,15 @@ spec:
                 description: Established, if routes are sent; Active, if the node
                   tries to reach the router or waits for it; Idle, if it does not
                   try.
+                type: string
+              gracefulRestartTime:
+                description: How long the router keeps the routes after it has lost
+                  the session, such as 120s; empty unless the session is established
+                  with graceful restart.
+                type: string
+              holdTime:
+                description: The negotiated hold time, such as 90s; 0s if the session
+                  never expires; empty unless it is established.
                 type: string
               message:
                 description: Why there is no session, as far as the node knows. Of
@@ -1351,6 +1365,9 @@ spec:
     - jsonPath: .status.message
       name: Why
       type: string
+    - jsonPath: .status.lastHeartbeatTime
+      name: Updated
+      type: date
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
@@ -1591,6 +1608,12 @@ spec:
                 description: Number of endpoints here that can serve.
                 minimum: 0
                 type: integer
+              lastHeartbeatTime:
+                description: When the fleet controller last wrote this status. It
+                  does so every 30 s, or every N s if the cluster has N > 30 GlobalServices.
+                  A much older status, with its conditions, may no longer be true.
+                format: date-time
+                type: string
               leaderSince:
                 description: The acquireTime of the Lease of the fleet controller
                   that has confirmed this status. After an outage, the other clusters

@@ -25,7 +25,14 @@ const SERVICE: GlobalService = {
   failbackMs: 0,
   isStrict: false,
 }
-const MEMBER = { type: 'LoadBalancer', ips: ADDRESS ? [ADDRESS] : [], refusal: null, silence: null, probeAt: [] }
+const MEMBER = {
+  type: 'LoadBalancer',
+  ips: ADDRESS ? [ADDRESS] : [],
+  refusal: null,
+  silence: null,
+  probeAt: [],
+  ports: [80],
+}
 
 /** A status as the API server of a stolen cluster may have it, without its name. */
 const aStatus = fc.record({

@@ -10,7 +10,14 @@ import type { Seen } from './sighting.ts'
 const ADDRESS = parseIp('203.0.113.10')
 assert.ok(ADDRESS)
 const UP = { health: 'up', sinceMs: 0, why: '' } as const
-const MEMBER: OwnMember = { type: 'LoadBalancer', ips: [ADDRESS], refusal: null, silence: null, probeAt: [] }
+const MEMBER: OwnMember = {
+  type: 'LoadBalancer',
+  ips: [ADDRESS],
+  refusal: null,
+  silence: null,
+  probeAt: [],
+  ports: [80],
+}
 const OWN = { member: MEMBER, endpoints: 1, isDrained: false }
 const SERVICE = {
   namespace: 'default',

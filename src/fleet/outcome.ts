@@ -31,6 +31,8 @@ export type FleetSituation = Readonly<{
   hasWitness: boolean
   /** Only for a strict GlobalService of our own cluster. */
   leases?: LeaseView
+  /** Only for such a GlobalService, too: why routers may keep our routes for too long (withdrawal.ts). */
+  withdrawal?: MemberProblem | null
   before: FleetMemory | null
   /** On a monotonic clock. */
   nowMs: number
@@ -83,7 +85,12 @@ export function conclude(scene: FleetSituation): FleetOutcome {
     : null
   const choices = decision?.choices ?? followMembers(choicesOf({ ...view, lastWords: new Map() }), said)
   const { route, targets, serving } = service.isStrict ? byLeases(scene, choices) : byRanks(scene, choices, decision)
-  const found = [ownProblem(service, own), scene.leases?.problem, sharedProblem(self, service, addresses)]
+  const found = [
+    ownProblem(service, own),
+    scene.leases?.problem,
+    scene.withdrawal,
+    sharedProblem(self, service, addresses),
+  ]
   const problem = isMember && worstIn(found.filter((one) => one !== null && one !== undefined))
   const problems = new Map([...(problem ? [[self, problem] as const] : []), ...scene.problems])
   const standings = choices.map(({ name: cluster, flaw }) => ({

@@ -86,6 +86,7 @@ test('the controller says why there is no address', () => {
     ips: [],
     refusal: { code: 'addressInNoPool', message: 'no' },
     silence: null,
+    ports: [80, 8080],
     probeAt: [],
   })
   const served = ownMember({ ...scene, service: service(PORTS, { loadBalancer: { ingress: [{ ip: '10.0.0.1' }] } }) })

@@ -48,6 +48,7 @@ export function ownMember({ service, endpoints, nodes, global }: OwnScene): OwnM
     ips,
     refusal,
     silence: silence === null || silence.code === WITHDRAWN ? null : silence.message,
+    ports: listAt(service['spec'], 'ports').map((port) => Number(fieldAt(port, 'port'))),
     probeAt: global.healthCheck ? placesOf(service, global.healthCheck, places, isShared) : [],
   }
 }

@@ -8,6 +8,7 @@ import { type OtherMember, type OwnMember, otherProblem, ownProblem, sharedProbl
 const [ADDRESS, ELSEWHERE] = [parseIp('203.0.113.10'), parseIp('192.0.2.1')]
 assert.ok(ADDRESS && ELSEWHERE)
 const CHECK = { probe: { type: 'tcp', port: null }, intervalMs: 5000, timeoutMs: 1000, passes: 2, fails: 3 } as const
+const AT_8080 = { ...CHECK, probe: { type: 'tcp', port: 8080 } } as const
 const SERVICE: GlobalService = {
   namespace: 'default',
   name: 'demo',
@@ -22,7 +23,7 @@ const SERVICE: GlobalService = {
   failbackMs: 0,
   isStrict: false,
 }
-const FINE: OwnMember = { type: 'LoadBalancer', ips: [ADDRESS], refusal: null, silence: null, probeAt: [] }
+const FINE: OwnMember = { type: 'LoadBalancer', ips: [ADDRESS], refusal: null, silence: null, probeAt: [], ports: [80] }
 const REFUSED = { code: 'addressInNoPool', message: 'no pool holds 203.0.113.10' }
 
 /** Name, fields of the GlobalService, fields of the Service (null: there is none), expected code and words. */
@@ -48,6 +49,21 @@ const OWN: readonly (readonly [string, Partial<GlobalService>, Partial<OwnMember
   ['any address, if none is asked for', { address: null }, { ips: [ELSEWHERE] }, ''],
   ['no address at all', { address: null }, { ips: [] }, 'memberWithoutAddress', /does not have an address yet/],
   ['nowhere to probe', { healthCheck: CHECK }, {}, 'noProbeTarget', /no node port/],
+  [
+    'a health check at a port that the Service lacks',
+    { healthCheck: AT_8080 },
+    {},
+    'noProbeTarget',
+    /^spec\.healthCheck\.tcp\.port is 8080, but Service default\/demo .* its ports \(80\)/,
+  ],
+  ['the same with an address for each cluster', { healthCheck: AT_8080, address: null }, {}, 'noProbeTarget', /8080/],
+  [
+    'the port exists and has no node port',
+    { healthCheck: AT_8080 },
+    { ports: [8080] },
+    'noProbeTarget',
+    /no node port/,
+  ],
   ['no node announces it', {}, { silence: 'no session is up' }, 'memberNotAnnounced', /: no session is up/],
   ['a place to probe', { healthCheck: CHECK }, { probeAt: ['10.0.0.1:30080'] }, ''],
 ]
@@ -68,6 +84,12 @@ const READABLE: OtherMember = { access: null, own: null, differences: [], clockM
 const ACCESS = { code: 'clusterUnreachable', message: 'cluster b cannot be reached: timeout' } as const
 const OTHERS: readonly (readonly [string, Partial<OtherMember>, string, RegExp?])[] = [
   ['the same spec', {}, ''],
+  [
+    'another spec is worse than slow routers',
+    { own: { code: 'slowWithdrawal', message: '' }, differences: ['spec.clusters'] },
+    'specsDiffer',
+    /spec\.clusters/,
+  ],
   ['it cannot be reached', { access: ACCESS, differences: null }, 'clusterUnreachable', /timeout/],
   ['no such GlobalService', { differences: null }, 'notApplied', /cluster b does not have this GlobalService/],
   [

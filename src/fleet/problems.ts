@@ -20,6 +20,8 @@ export const MEMBER_CODES = [
   'addressRefused',
   'notApplied',
   'specsDiffer',
+  'slowWithdrawal',
+  'withdrawalUnknown',
   'noProbeTarget',
   'clocksDiffer',
 ] as const
@@ -38,6 +40,8 @@ export type OwnMember = Readonly<{
   silence: string | null
   /** Where others probe it. */
   probeAt: readonly string[]
+  /** The numbers in its `spec.ports`. */
+  ports: readonly number[]
 }>
 
 /** What we know of another cluster. */
@@ -83,12 +87,23 @@ export function ownProblem(
     return { code: 'memberMissing', message }
   }
   if (!holdsAddress(member, service)) return addressProblem(service, member)
-  if (endpoints === 0) return null
+  if (endpoints === 0) return findPortProblem(service, member)
   if (member.silence !== null) {
     return { code: 'memberNotAnnounced', message: `no node of this cluster announces ${name}: ${member.silence}` }
   }
+  const portProblem = findPortProblem(service, member)
+  if (portProblem) return portProblem
   if (!isProbedAtNodes(service) || !service.healthCheck || member.probeAt.length > 0) return null
   const message = `the other clusters cannot probe Service ${name}: it has no node port for the health check, or no endpoint on a node with an address; do not set allocateLoadBalancerNodePorts: false`
+  return { code: 'noProbeTarget', message }
+}
+
+/** A health check at a port that the Service lacks probes nothing, whether or not the clusters share an address. */
+function findPortProblem({ namespace, name, healthCheck }: GlobalService, { ports }: OwnMember): MemberProblem | null {
+  const port = healthCheck?.probe.port ?? null
+  if (port === null || ports.includes(port)) return null
+  const field = `spec.healthCheck.${healthCheck?.probe.type === 'tcp' ? 'tcp' : 'http'}.port`
+  const message = `${field} is ${port}, but Service ${namespace}/${name} in this cluster has no such port, so it is not probed; name one of its ports (${list(ports.map(String))}), not a targetPort or nodePort`
   return { code: 'noProbeTarget', message }
 }
 
@@ -129,7 +144,9 @@ export function otherProblem(
   if (differences === null) {
     return { code: 'notApplied', message: `cluster ${cluster} does not have this GlobalService; apply it there, too` }
   }
-  if (own) return { ...own, message: retold(own.message, `cluster ${cluster}`) }
+  // Strict GlobalServices decide by `specsDiffer`, so a lesser problem that lasts must not hide it.
+  const isOwnWorse = own && (differences.length === 0 || worstFirst(own, { code: 'specsDiffer', message: '' }) < 0)
+  if (isOwnWorse) return { ...own, message: retold(own.message, `cluster ${cluster}`) }
   if (differences.length > 0) {
     const message = `cluster ${cluster} has another ${list(differences)} in this GlobalService; apply the same spec to all clusters`
     return { code: 'specsDiffer', message }

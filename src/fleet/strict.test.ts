@@ -32,7 +32,14 @@ function situation({ failback = 'immediate', a = {}, b, leases = NOBODY }: Case)
   const spec = { policy: 'failover', strict: true, clusters, failback, healthCheck: { tcp: {} } }
   const read = parseGlobalService(globalService('shop', spec))
   const said = a && reportOf({ cluster: 'a', endpoints: 1, members: [{ cluster: 'a', health: 'Up' }], ...a })
-  const member = { type: 'LoadBalancer', ips: [OF_B], refusal: null, silence: null, probeAt: ['10.0.0.2:30080'] }
+  const member = {
+    type: 'LoadBalancer',
+    ips: [OF_B],
+    refusal: null,
+    silence: null,
+    probeAt: ['10.0.0.2:30080'],
+    ports: [80],
+  }
   return {
     service: read.ok ? read.service : assert.fail('invalid'),
     self: 'b',
@@ -62,6 +69,7 @@ const WISHES: readonly [string, Case, Wish][] = [
   ['it could not get two Leases', { a: troubled('noQuorum') }, 'take'],
   ['it could not announce', { a: troubled('memberNotAnnounced') }, 'take'],
   ['it lacks only one Lease', { a: troubled('quorumAtRisk') }, 'leave'],
+  ['its routers are slow, which is no reason to interrupt clients', { a: troubled('slowWithdrawal') }, 'leave'],
   ['we are drained', { b: 'drained', failback: 'manual' }, 'leave'],
   ['we are drained, and the other cluster is lost', { b: 'drained', a: null }, 'take'],
   ['both are drained, so a switch would gain nothing', { b: 'drained', a: { drained: true } }, 'keep'],

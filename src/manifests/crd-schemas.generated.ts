@@ -549,6 +549,9 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
         "status": {
          "type": "object",
          "properties": {
+          "bfdDetectionTime": {
+           "type": "string"
+          },
           "bfdStatus": {
            "type": "string"
           },
@@ -556,6 +559,12 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
            "type": "string"
           },
           "bgpStatus": {
+           "type": "string"
+          },
+          "gracefulRestartTime": {
+           "type": "string"
+          },
+          "holdTime": {
            "type": "string"
           },
           "message": {
@@ -1205,6 +1214,10 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
           "endpoints": {
            "type": "integer",
            "minimum": 0
+          },
+          "lastHeartbeatTime": {
+           "type": "string",
+           "format": "date-time"
           },
           "leaderSince": {
            "type": "string"

@@ -218,12 +218,18 @@ export type BGPPeerStatus = Readonly<{
 
 /** The state of the session. */
 export type BGPSessionStateStatus = Readonly<{
+  /** How long the router waits for a BFD packet from this node, as negotiated, such as 900ms; empty unless both BGP and BFD are up. */
+  bfdDetectionTime?: string
   /** State of the BFD session with this router, up or down; N/A if the BGPPeer has no bfdProfile. */
   bfdStatus?: string
   /** Name of the BGPPeer that configures the session. */
   bgpPeer?: string
   /** Established, if routes are sent; Active, if the node tries to reach the router or waits for it; Idle, if it does not try. */
   bgpStatus?: string
+  /** How long the router keeps the routes after it has lost the session, such as 120s; empty unless the session is established with graceful restart. */
+  gracefulRestartTime?: string
+  /** The negotiated hold time, such as 90s; 0s if the session never expires; empty unless it is established. */
+  holdTime?: string
   /** Why there is no session, as far as the node knows. Of an established session, the capabilities that were left out for the router, and what the session lacks. */
   message?: string
   /** Name of the node. */
@@ -376,6 +382,8 @@ export type GlobalServiceStatus = Readonly<{
   drained?: boolean
   /** Number of endpoints here that can serve. */
   endpoints?: number
+  /** When the fleet controller last wrote this status. It does so every 30 s, or every N s if the cluster has N > 30 GlobalServices. A much older status, with its conditions, may no longer be true. */
+  lastHeartbeatTime?: string
   /** The acquireTime of the Lease of the fleet controller that has confirmed this status. After an outage, the other clusters wait until both are the same. */
   leaderSince?: string
   /** What this cluster sees of each cluster. */

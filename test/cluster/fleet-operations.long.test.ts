@@ -10,7 +10,7 @@ import { after, before, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parse } from 'yaml'
 import { fieldAt } from '../../lab/cluster/field.ts'
-import { pool } from '../../lab/cluster/objects.ts'
+import { metallb, pool } from '../../lab/cluster/objects.ts'
 import { observed } from '../../lab/cluster/observe.ts'
 import { timeline, tryRules } from '../../lab/promtool.ts'
 import { render } from '../../tools/chart.ts'
@@ -248,6 +248,10 @@ test('the fleet controller and the account for other clusters have the rights th
   const standby = await b.start('fleet-standby', b.metricsPort + 10)
   await standby.said('another fleet controller leads')
   await standby.stop()
+  // A deleted object makes the fleet controller read its definition.
+  const advertisement = metallb('BGPAdvertisement', 'short-lived', {})
+  await b.server.client.apply(advertisement)
+  await b.server.client.delete(advertisement)
   const looks = () => wrongIn(b, 'fleet').length === 0
   const [leaving = ''] = scene.typed('fleet leave')
   assert.match((await scene.run(leaving)).err, /would serve these GlobalServices alone, .*: default\/shop\n$/)

@@ -4,9 +4,11 @@ import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { NAMESPACE } from '../../lab/cluster/credentials.ts'
 import { observed } from '../../lab/cluster/observe.ts'
 import type { FleetCluster } from '../../lab/fleet/cluster.ts'
 import { ADDRESS, HOSTNAME, ownAddress } from '../../lab/fleet/objects.ts'
+import { ROUTERS } from '../../lab/fleet/plans.ts'
 import { cutLink, healLink } from '../../lab/fleet/scene.ts'
 import { from, GLOBAL_SERVICES, PAGE, visit } from '../../lab/fleet/watching.ts'
 import { Visitors } from '../../lab/fleet/ways.ts'
@@ -109,6 +111,42 @@ test('the API server of a is upgraded: a goes on', async () => {
     await a.server.start()
     await isReady(a, 'Ready')
   })
+})
+
+test('the API server of a and the third one stand still for 2.7 s of every 3 s: a goes on', async () => {
+  await nothingMoves(a, async () => {
+    for (let passedMs = 0; passedMs < BEYOND_LEASE_MS; passedMs += 3000) {
+      for (const { server } of [a, c]) server.pause()
+      await sleep(2700)
+      for (const { server } of [a, c]) server.resume()
+      await sleep(300)
+    }
+    await isReady(a, 'Ready')
+  })
+})
+
+test('a BGPPeer of the standby loses BFD: both clusters are not Ready and name it, until it has BFD again', async () => {
+  const peer = ROUTERS[0]?.name ?? ''
+  const setProfile = (bfdProfile: string | null) =>
+    b.kubectl([
+      '-n',
+      NAMESPACE,
+      'patch',
+      'bgppeer',
+      peer,
+      '--type=merge',
+      '-p',
+      JSON.stringify({ spec: { bfdProfile } }),
+    ])
+  await setProfile(null)
+  for (const cluster of [b, a]) await isReady(cluster, 'slowWithdrawal')
+  const described = await a.kubectl(['get', 'globalservice', 'site', '-o', 'jsonpath={.status.conditions[0].message}'])
+  assert.match(
+    described,
+    new RegExp(`speaker of cluster b hangs: BGPPeer ${peer} of node \\S+ keeps its routes for \\d+ s`),
+  )
+  await setProfile('fast')
+  for (const cluster of [b, a]) await isReady(cluster, 'Ready')
 })
 
 test('the line between a and b is cut: a goes on, and b does not begin', async () => {

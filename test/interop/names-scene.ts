@@ -40,7 +40,7 @@ function ip(text: string): Ip {
 
 export const SETUP: DnsSetup = { zones: [ZONE], nameServers: [{ cluster: 'a', ips: [ip(OURS)] }] }
 
-const MEMBER = { type: 'LoadBalancer', ips: [ip('192.0.2.10')], refusal: null, silence: null, probeAt: [] }
+const MEMBER = { type: 'LoadBalancer', ips: [ip('192.0.2.10')], refusal: null, silence: null, probeAt: [], ports: [80] }
 
 export type Wish = Readonly<{ hostname: string; ttlSeconds?: number; weights: Readonly<Record<string, number>> }>
 

@@ -53,6 +53,13 @@ type Case = readonly [string, readonly string[], Readonly<Record<string, string>
 const CASES: readonly Case[] = [
   ['an error of the API server', ['undrain', 'n1'], { annotate: `!no${HOSTILE}pe` }, 2, /^no.*pe\n$/],
   [
+    'the stored statuses, if no fleet controller answers',
+    ['fleet', 'status'],
+    { exec: '!no answer within 5 s', 'get globalservices': `UPDATED\\n5m${HOSTILE}\\n` },
+    1,
+    /no answer within 5 s\n.*UPDATED is their age:\nUPDATED\n5m/,
+  ],
+  [
     'what the Pod prints',
     ['status'],
     { exec: `a${HOSTILE}b\\n\\033[31mred\\033[39m\\n` },

@@ -68,7 +68,7 @@ rules:
   # To find out whether an object was deleted, or disappeared together with its definition.
   - apiGroups: [apiextensions.k8s.io]
     resources: [customresourcedefinitions]
-    resourceNames: [globalservices.fleet.metallb.io, ipaddresspools.metallb.io]
+    resourceNames: [globalservices.fleet.metallb.io, ipaddresspools.metallb.io, bgpadvertisements.metallb.io]
     verbs: [get]
   # To authorise clients that read metrics by HTTPS.
   - apiGroups: [authentication.k8s.io]
@@ -128,6 +128,10 @@ metadata:
 rules:
   - apiGroups: [metallb.io]
     resources: [ipaddresspools]
+    verbs: [list, watch]
+  # To check that routers drop the routes of strict GlobalServices in time.
+  - apiGroups: [metallb.io]
+    resources: [bgpadvertisements, bgpsessionstates]
     verbs: [list, watch]
   # To find out whether a pool disappeared together with the namespace.
   - apiGroups: [""]

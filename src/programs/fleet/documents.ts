@@ -4,7 +4,7 @@ import { type DnsSetup, delegationOf, forwardBlockOf } from '../../fleet/name-se
 import type { FleetOutcome } from '../../fleet/outcome.ts'
 import { formatIp } from '../../lib/ip.ts'
 import type { KubeObject } from '../../lib/object.ts'
-import { listAt } from '../../lib/unchecked.ts'
+import { listAt, textAt } from '../../lib/unchecked.ts'
 import { VERSION } from '../../lib/version.ts'
 import type { Documents } from '../listeners/documents.ts'
 import type { History } from '../listeners/history.ts'
@@ -20,6 +20,7 @@ import type {
 import type { OtherClusters } from './others/other-clusters.ts'
 import type { OwnCluster } from './own-cluster.ts'
 import type { Witness } from './probing/witness.ts'
+import { computeStaleAfterMs } from './status-heartbeat.ts'
 
 export type FleetDocumentSources = Readonly<{
   self: string
@@ -74,7 +75,9 @@ function fleetDocument({
     return { name, isReached, sinceMs, problem, pools: (others.get(name)?.pools ?? []).map(rangesOf) }
   })
   const clusters = [ours, ...theirs].toSorted((a, b) => (a.name < b.name ? -1 : 1))
-  const services = [...fleet.outcomes].toSorted(([a], [b]) => (a < b ? -1 : 1)).map(([, outcome]) => serviceOf(outcome))
+  const services = [...fleet.outcomes]
+    .toSorted(([a], [b]) => (a < b ? -1 : 1))
+    .map(([key, outcome]) => ({ ...serviceOf(outcome), ...findStaleStatus(own, key) }))
   return {
     cluster: self,
     witness: witness && { address: witnessAddress, isReached: witness.isReached },
@@ -82,6 +85,12 @@ function fleetDocument({
     services,
     dns: dns ? dns.zones.map((zone) => zoneIn(dns, zone, self)) : [],
   }
+}
+
+/** This process decides without its API server, too, but then nobody refreshes the status that `kubectl get` shows. */
+function findStaleStatus({ globalServices }: OwnCluster, key: string): Pick<FleetServiceDocument, 'staleSinceMs'> {
+  const writtenMs = Date.parse(textAt(globalServices.get(key)?.['status'], 'lastHeartbeatTime'))
+  return Date.now() - writtenMs > computeStaleAfterMs(globalServices.size) ? { staleSinceMs: writtenMs } : {}
 }
 
 function zoneIn(dns: DnsSetup, zone: string, self: string): DnsZoneDocument {

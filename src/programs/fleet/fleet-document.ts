@@ -48,6 +48,8 @@ export type FleetServiceDocument = Readonly<{
   message: string
   /** What works now, and may go wrong. */
   warnings?: readonly string[]
+  /** The `lastHeartbeatTime` of the status in our API server, if that is overdue; absent otherwise. */
+  staleSinceMs?: number
   members: readonly FleetMemberDocument[]
 }>
 

@@ -208,12 +208,12 @@ export class Fleet {
   }
 
   #conclude(key: string, { isOurs, service }: Entry, scene: FleetSituation): FleetOutcome {
-    const { strict } = this.#options
+    const { strict, own } = this.#options
     if (!isOurs || !service.isStrict) {
       strict.forget(key)
       return conclude(scene)
     }
-    const outcome = conclude({ ...scene, leases: strict.view(key) })
+    const outcome = conclude({ ...scene, leases: strict.view(key), withdrawal: own.findWithdrawalProblem(key) })
     strict.want(key, scene.members, wishOf(outcome, scene))
     return outcome
   }

@@ -7,7 +7,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { GlobalService } from '../../fleet/global-service.ts'
 import { ownMember, servingEndpoints } from '../../fleet/own-member.ts'
 import { networksAround, networksOf, type OwnNetwork } from '../../fleet/own-networks.ts'
-import type { OwnMember } from '../../fleet/problems.ts'
+import type { MemberProblem, OwnMember } from '../../fleet/problems.ts'
 import type { KubeApi } from '../../kube/api.ts'
 import { ENDPOINT_SLICES, pathOf, type Resource, SERVICES } from '../../kube/resource.ts'
 import { Trimmer } from '../../kube/trim.ts'
@@ -21,6 +21,7 @@ import { WorkQueue } from '../../lib/workqueue.ts'
 import { type Endpoint, parseEndpointSlice } from '../../model/endpoint.ts'
 import { isMember } from '../../model/fleet.ts'
 import { parseNode } from '../../model/node.ts'
+import { SessionCache } from './strict/session-cache.ts'
 
 export type OwnClusterOptions = Readonly<{
   api: KubeApi
@@ -48,6 +49,7 @@ export class OwnCluster {
   readonly #networks = new Map<string, readonly OwnNetwork[]>()
   /** By address: those of the networks that contain it. There may be thousands of Nodes. */
   readonly #around = new Map<string, readonly OwnNetwork[]>()
+  readonly #sessions = new SessionCache()
   readonly #queue: WorkQueue
   /** By GlobalService whose Service is being asked for: objects that have changed meanwhile. */
   readonly #asked = new Map<string, Set<string>>()
@@ -93,11 +95,18 @@ export class OwnCluster {
     return { member: ownMember(scene), endpoints: servingEndpoints(endpoints) }
   }
 
+  /** Returns why routers may keep the routes of the strict Service `namespace/name` for too long; null: no reason, or no Service. */
+  findWithdrawalProblem(key: string): MemberProblem | null {
+    const service = this.service(key)
+    return service && this.#sessions.findProblem(service, this.pools)
+  }
+
   /** Takes the initial objects, and then all changes. */
   take(events: readonly ObjectEvent[], isInitial: boolean): void {
     // These decide which others are kept.
     for (const event of events) if (event.object.kind === 'GlobalService') this.#takeGlobal(event, isInitial)
     for (const event of events) this.#takeOther(event)
+    for (const event of events) this.#sessions.apply(event)
   }
 
   close(): void {

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** One of several fleet controllers of a cluster. All of them look and decide, and the one that holds the Lease writes. */
 import {
+  BGP_ADVERTISEMENTS,
+  BGP_SESSION_STATES,
   CONFIGURATION_STATES,
   ENDPOINT_SLICES,
   GLOBAL_SERVICES,
@@ -154,7 +156,7 @@ function openParts(flags: FleetFlags, place: Common) {
   const fleet: Fleet = new Fleet({ ...common, ...parts })
   const close = () => {
     fleet.stop()
-    for (const part of [own, others, prober, witness, strict, leaseServers, ...publishers]) part?.close()
+    for (const part of [own, others, prober, witness, strict, leaseServers, results, ...publishers]) part?.close()
   }
   return { own, others, leaseServers, states, pools, witness, publishers, dns, fleet, close }
 }
@@ -173,6 +175,8 @@ function wantedIn(namespace: string): readonly WatchedResource[] {
     { resource: NODES },
     { resource: SERVICE_CIDRS, optional: true },
     { resource: IP_ADDRESS_POOLS, namespace },
+    { resource: BGP_ADVERTISEMENTS, namespace, optional: true },
+    { resource: BGP_SESSION_STATES, namespace, optional: true },
     { resource: SECRETS, namespace, labelSelector: CLUSTER_LABEL },
     { resource: CONFIGURATION_STATES, namespace, fieldSelector: 'metadata.name=fleet', optional: true },
   ]

@@ -34,7 +34,7 @@ function at(version: string, service: KubeObject): KubeObject {
   return { ...service, metadata: { ...service.metadata, resourceVersion: version } }
 }
 
-const MEMBER = { type: 'LoadBalancer', ips: [ADDRESS], refusal: null, silence: null, probeAt: [] }
+const MEMBER = { type: 'LoadBalancer', ips: [ADDRESS], refusal: null, silence: null, probeAt: [], ports: [80] }
 const OWN = { member: MEMBER, endpoints: 1, isDrained: false }
 
 function outcomeOf(health: MemberHealth, why: string, fields: Partial<FleetSituation> = {}) {
@@ -61,7 +61,8 @@ function outcomeOf(health: MemberHealth, why: string, fields: Partial<FleetSitua
 /** What is seen of b: `+` up, `1` and `2` down for one reason or another, `.` 100 ms pass, `m` a minute; and the writes. */
 const CASES: readonly (readonly [string, string, number])[] = [
   ['the first status', '+', 1],
-  ['the same again', '+.+m+', 1],
+  ['the same again', '+.+.+', 1],
+  ['but for two heartbeats in a minute', '+.+m+', 3],
   ['a change soon after is written after 200 ms', '+1', 1],
   ['as soon as that time is over', '+1..', 2],
   ['back before that: nothing', '+1+..', 1],
@@ -94,6 +95,44 @@ for (const [name, story, expected] of CASES) {
     assert.equal(writes.length, expected)
   })
 }
+
+/** Runs a Results for this many unchanging GlobalServices against an API server that stores each write. Returns the writes. */
+async function collectIdleWrites(count: number, ms: number) {
+  const clock = new SimClock()
+  const stored = new Map<string, KubeObject>()
+  const writes: { key: string; atMs: number; ageMs: number }[] = []
+  const put = (key: string) => {
+    const current = stored.get(key) ?? object('GlobalService')
+    const named = { ...current, metadata: { ...current.metadata, name: key } }
+    results.write(key, { outcome: outcomeOf('up', ''), object: named, service: null, problems: [], unpublished: [] })
+  }
+  const status = (write: StatusWrite) => {
+    const key = write.object.name
+    const ageMs = clock.wallMs() - Date.parse(textAt(write.status, 'lastHeartbeatTime'))
+    writes.push({ key, atMs: clock.monotonicMs(), ageMs })
+    stored.set(key, at(`${writes.length + 1}`, object('GlobalService', { status: write.status })))
+    clock.after(10, () => put(key)) // the watch delivers our own write
+  }
+  const results = new Results({ issuer: 'here', writer: { status }, leads: () => true, clock, onDue: put })
+  for (let index = 0; index < count; index++) put(`demo-${index}`)
+  await clock.advance(ms)
+  results.close()
+  return writes.slice(count)
+}
+
+test('Results refreshes lastHeartbeatTime of an unchanged status every 30 s, and its own write causes no other', async () => {
+  const writes = await collectIdleWrites(1, 100_000)
+  assert.deepEqual(
+    writes.map(({ atMs, ageMs }) => [atMs, ageMs < 1000]),
+    [30_000, 60_000, 90_000].map((atMs) => [atMs, true]),
+  )
+})
+
+test('Results writes at most one heartbeat a second, and leaves out no GlobalService', async () => {
+  const writes = await collectIdleWrites(50, 80_000)
+  assert.equal(new Set(writes.map(({ atMs }) => Math.floor(atMs / 1000))).size, writes.length)
+  assert.equal(new Set(writes.map(({ key }) => key)).size, 50)
+})
 
 test('the condition Ready names what is not published and the worst problem of a member', () => {
   const problems = new Map([['b', { code: 'clusterUnreachable', message: 'no way to b' } as const]])
@@ -132,6 +171,7 @@ const CONDITIONS: readonly (readonly [string, Partial<FleetSituation>, string])[
     { sightings: new Map(['a', 'b'].map((name) => [name, FAILS])) },
     'Ready False noClusterServes',
   ],
+  ['routers are too slow', { withdrawal: { code: 'slowWithdrawal', message: '' } }, 'Ready False slowWithdrawal'],
   ['failback by hand', BY_HAND, 'Ready True Ready, Warning True failbackWithoutWitness'],
   [
     'a later failback',

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Writes what was decided: the status of the GlobalService, and two annotations of its Service. Only what has changed is
- * written, and new reasons alone less often: a failed probe may have another one each time.
+ * written, and new reasons alone less often: a failed probe may have another one each time. An unchanged status is
+ * written again only for its heartbeat.
  */
 
 import { isDeepStrictEqual } from 'node:util'
@@ -16,6 +17,7 @@ import type { Problem } from '../../lib/problem.ts'
 import { sentenceOf } from '../../lib/problem.ts'
 import { type Fields, fieldsOf, isRecord, listAt, textAt } from '../../lib/unchecked.ts'
 import { FLEET_ADDRESS, FLEET_PERMITS, FLEET_RANK, fleetRankText, fleetRouteOf } from '../../model/fleet.ts'
+import { StatusHeartbeat } from './status-heartbeat.ts'
 
 export type ResultsOptions = Readonly<{
   writer: Readonly<{ status(write: StatusWrite): void }>
@@ -57,10 +59,16 @@ export class Results {
   readonly #annotations = new Map<string, Handed>()
   /** GlobalServices whose next write has to wait. */
   readonly #due = new Map<string, Readonly<{ atMs: number; timer: Timer }>>()
+  readonly #heartbeat: StatusHeartbeat
   #leaderSince = ''
 
   constructor(options: ResultsOptions) {
     this.#options = options
+    this.#heartbeat = new StatusHeartbeat(options.clock, options.onDue)
+  }
+
+  close(): void {
+    this.#heartbeat.close()
   }
 
   /** Forgets what was handed in, which may not have been sent. Call it when this replica begins to lead. */
@@ -100,6 +108,7 @@ export class Results {
   /** The GlobalService is gone. A Service that has left the shared address to others must not announce it again. */
   release(key: string, service: KubeObject | null): void {
     this.#statuses.delete(key)
+    this.#heartbeat.forget(key)
     if (service && keepsWithdrawn(service)) return
     this.#annotate(key, service, { [FLEET_ADDRESS]: null, [FLEET_RANK]: null, [FLEET_PERMITS]: null })
     if (!service) this.#annotations.delete(key)
@@ -123,17 +132,23 @@ export class Results {
     if (!leads()) return
     const handed = this.#statuses.get(key)
     const version = object.metadata.resourceVersion ?? ''
-    const now = handed?.version === version ? handed.value : fieldsOf(object['status'])
+    const stored = { ...fieldsOf(object['status']), lastHeartbeatTime: null }
+    const now = handed?.version === version ? handed.value : stored
     const ready = { type: 'Ready', status: flaws.length > 0 ? 'False' : 'True', flaws }
     const warning = warnings.length > 0 ? [{ type: 'Warning', status: 'True', flaws: warnings }] : []
     const status = { ...fields, conditions: [ready, ...warning].map((one) => conditionOf(now, one, clock.wallMs())) }
-    if (isDeepStrictEqual(present(now), present(status))) return
-    const isNews = !isDeepStrictEqual(withoutReasons(now), withoutReasons(status))
+    // For an invalid GlobalService only the conditions are written, so the other fields must go on ageing.
+    const isComplete = Object.keys(fields).length > 0
+    const isHeartbeatDue = isComplete && this.#heartbeat.isDue(key)
+    if (!isHeartbeatDue && isDeepStrictEqual(present(now), present(status))) return
+    const isNews = isHeartbeatDue || !isDeepStrictEqual(withoutReasons(now), withoutReasons(status))
     const nowMs = clock.monotonicMs()
     const waitMs = (handed?.atMs ?? Number.NEGATIVE_INFINITY) + (isNews ? STATUS_MS : REASONS_MS) - nowMs
     if (waitMs > 0) return this.#later(key, waitMs)
     this.#statuses.set(key, { value: status, version, atMs: nowMs })
-    writer.status({ object: refOf(object), status, annotations: {} })
+    if (isComplete) this.#heartbeat.recordWrite(key)
+    const heartbeat = isComplete ? { lastHeartbeatTime: formatTimestamp(clock.wallMs()) } : {}
+    writer.status({ object: refOf(object), status: { ...status, ...heartbeat }, annotations: {} })
   }
 
   #later(key: string, waitMs: number): void {
@@ -166,8 +181,13 @@ function conditionOf(said: Fields, { type, status, flaws }: Finding, wallMs: num
     status,
     reason: flaws[0]?.code ?? 'Ready',
     message: flaws.map((flaw) => ('severity' in flaw ? sentenceOf(flaw) : flaw.message)).join('\n'),
-    lastTransitionTime: since || `${new Date(wallMs).toISOString().slice(0, 19)}Z`,
+    lastTransitionTime: since || formatTimestamp(wallMs),
   }
+}
+
+/** Formats a time as RFC 3339 in whole seconds, as Kubernetes does. */
+function formatTimestamp(wallMs: number): string {
+  return `${new Date(wallMs).toISOString().slice(0, 19)}Z`
 }
 
 /** Without the fields that a write removes. */

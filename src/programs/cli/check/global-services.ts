@@ -40,7 +40,7 @@ export function* globalServiceWarnings(subject: Subject): Generator<Problem> {
 function memberProblem(service: GlobalService, member: KubeObject | null): MemberProblem | null {
   const type = textAt(member?.spec, 'type') || 'ClusterIP'
   if (member && type === 'LoadBalancer') return null
-  const unassigned = { type, ips: [], refusal: null, silence: null, probeAt: [] }
+  const unassigned = { type, ips: [], refusal: null, silence: null, probeAt: [], ports: [] }
   return ownProblem(service, { member: member && unassigned, endpoints: 0 })
 }
 

@@ -206,3 +206,10 @@ for (const [code, reserve] of [
     assert.ok(text.includes(`without a: ${reserve}\n`), text)
   })
 }
+
+test('fleetScreen shows the age of a status that nobody refreshes', () => {
+  const stale = { ...FINE, services: [{ ...SHOP, staleSinceMs: NOW_MS - 300_000 }] }
+  const { text, status } = fleetScreen(stale, NOW_MS, plain)
+  assert.match(text, /default\/shop: its status was last written 5 min ago/)
+  assert.equal(status, 1)
+})

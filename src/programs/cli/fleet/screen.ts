@@ -15,7 +15,12 @@ const NO_RESERVE: ReadonlySet<FleetMemberDocument['code']> = new Set(['noQuorum'
 /** Returns the screen. `nowMs` is from the clock of the fleet controller. */
 export function fleetScreen(document: FleetDocument, nowMs: number, layout: Layout): Printout {
   const at = new Date(nowMs).toISOString().slice(0, 19).replace('T', ' ')
-  const always = [services(document, nowMs), clusters(document, nowMs), witness(document)]
+  const always = [
+    services(document, nowMs),
+    ...listStaleStatuses(document, nowMs),
+    clusters(document, nowMs),
+    witness(document),
+  ]
   const sections = document.services.length === 0 ? always : [...always, reserve(document)]
   return screenWith(`As cluster ${document.cluster} sees it, ${at} UTC`, sections, layout)
 }
@@ -38,6 +43,17 @@ function services({ services: rows }: FleetDocument, nowMs: number): ScreenSecti
       .map((row) => ({ head: headOf(row), sentences: row.members.map((member) => memberLine(row, member, nowMs)) })),
     rest: [...fine.slice(0, MOST_FINE).map(headOf), ...(more > 0 ? [`and ${more} more: -o json has all`] : [])],
   }
+}
+
+/** Returns a section about the GlobalServices whose stored status is overdue, or none if there are none. */
+function listStaleStatuses({ services: rows }: FleetDocument, nowMs: number): readonly ScreenSection[] {
+  const items = rows.flatMap(({ namespace, name, staleSinceMs }) => {
+    if (staleSinceMs === undefined) return []
+    const sentences = ['What kubectl get and other clusters read may be wrong. See the log of the fleet controller.']
+    return { head: `${namespace}/${name}: its status was last written ${since(staleSinceMs, nowMs)} ago`, sentences }
+  })
+  const summary = `${items.length} not refreshed`
+  return items.length === 0 ? [] : [{ title: 'STATUS', summary, items: items.slice(0, MOST_FINE) }]
 }
 
 function headOf({ namespace, name, address, hostnames, message }: FleetServiceDocument): string {

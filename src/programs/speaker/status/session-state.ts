@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The content of a BGPSessionState: one for each node and BGPPeer, with the fields and words of the kind of this name in
- * frr-k8s. `bgpPeer` and `message` are ours. Pure; session-states.ts writes them.
+ * frr-k8s. `bgpPeer`, `message` and the timers are ours. Pure; session-states.ts writes them.
  */
 import { createHash } from 'node:crypto'
+import type { BfdView } from '../../../bfd/sessions.ts'
 import { bgpPeerOf, type PeerView } from '../../../bgp/peer-setup.ts'
 import { limitsText } from '../../../bgp/view.ts'
 import { formatIp, type Ip } from '../../../lib/ip.ts'
@@ -11,7 +12,10 @@ import { textAt } from '../../../lib/unchecked.ts'
 import type { Peer } from '../../../model/peer.ts'
 import { type PeerReadings, perBgpPeer } from '../routers/peers-readings.ts'
 
-const FIELDS = ['node', 'peer', 'vrf', 'bgpStatus', 'bfdStatus', 'bgpPeer', 'message'] as const
+/** Durations such as `90s`, or '' for what does not apply. fleet/withdrawal.ts checks them for strict GlobalServices. */
+const NO_TIMERS = { holdTime: '', bfdDetectionTime: '', gracefulRestartTime: '' }
+const TIMERS = ['holdTime', 'bfdDetectionTime', 'gracefulRestartTime'] as const
+const FIELDS = ['node', 'peer', 'vrf', 'bgpStatus', 'bfdStatus', 'bgpPeer', 'message', ...TIMERS] as const
 
 export type SessionState = Readonly<Record<(typeof FIELDS)[number], string>>
 
@@ -25,12 +29,12 @@ export function sessionStates({
   bfd,
   conflicts,
 }: PeerReadings): ReadonlyMap<string, SessionState> {
-  const watched = new Map([...bfd()].flatMap(({ names, state }) => names.map((name) => [name, state])))
+  const watched = new Map([...bfd()].flatMap((session) => session.names.map((name) => [name, session])))
   const states = new Map<string, SessionState>()
   for (const view of perBgpPeer(peers())) {
     const peer = configured(view.name)
     if (!peer) continue // its last connection is about to end
-    const isUp = watched.get(view.name) === 'Up'
+    const isUp = watched.get(view.name)?.state === 'Up'
     const state = {
       node,
       peer: labelOf(peer),
@@ -39,6 +43,7 @@ export function sessionStates({
       bfdStatus: peer.bfdProfile === null ? 'N/A' : isUp ? 'up' : 'down',
       bgpPeer: bgpPeerOf(view.name),
       message: conflicts?.().get(view.name) ?? messageOf(view),
+      ...readTimers(view, watched.get(view.name)),
     }
     states.set(nameOf(state), state)
   }
@@ -49,7 +54,24 @@ export function sessionStates({
 export function readSessionState(status: unknown): SessionState | null {
   const texts = FIELDS.map((field) => [field, textAt(status, field)] as const)
   const state = { node: '', peer: '', vrf: '', bgpStatus: '', bfdStatus: '', bgpPeer: '', message: '' }
-  return texts.every(([, text]) => text === '') ? null : { ...state, ...Object.fromEntries(texts) }
+  return texts.every(([, text]) => text === '') ? null : { ...state, ...NO_TIMERS, ...Object.fromEntries(texts) }
+}
+
+/** Returns the negotiated timers that decide how long the router keeps our routes after this speaker falls silent. */
+function readTimers({ session }: PeerView, bfd: BfdView | undefined): typeof NO_TIMERS {
+  if (session.state !== 'Established' || session.holdMs === null) return NO_TIMERS
+  const [ours, theirs] = [session.sent, session.received].map((open) =>
+    open?.capabilities.find((capability) => capability.type === 'gracefulRestart'),
+  )
+  // RFC 5880 §6.8.4: the router waits for our multiplier times the interval at which we have agreed to send.
+  const detectionMs = bfd?.state === 'Up' ? Math.ceil(bfd.timers.detectMult * bfd.intervalMs) : 0
+  // RFC 4724 §4.2: a router with the capability keeps the routes of the families that our capability lists.
+  const restartSeconds = theirs && ours && ours.families.length > 0 ? ours.restartSeconds : 0
+  return {
+    holdTime: `${session.holdMs / 1000}s`,
+    bfdDetectionTime: detectionMs > 0 ? `${detectionMs}ms` : '',
+    gracefulRestartTime: restartSeconds > 0 ? `${restartSeconds}s` : '',
+  }
 }
 
 /** Sessions that wait for their next attempt count as Active too: a session that fails does not change all the time. */

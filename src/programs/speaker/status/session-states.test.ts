@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../../test/sim/clock.ts'
-import { READINGS } from '../../../../test/speaker/peers-sample.ts'
+import { BFD, PEERS, READINGS } from '../../../../test/speaker/peers-sample.ts'
+import type { Open } from '../../../bgp/codec/message.ts'
 import { Fault } from '../../../lib/fault.ts'
 import { createLog } from '../../../lib/log.ts'
 import type { ObjectEvent } from '../../../lib/object.ts'
@@ -17,9 +18,9 @@ test('one state for each BGPPeer, in the words of frr-k8s, with the reason if th
   assert.deepEqual(
     [...states.values()].map((state) => Object.values(state).join(' | ')),
     [
-      'iris1 | 10.0.0.1 |  | Established | up | tor-a | ',
-      'iris1 | fd00-0000-0000-0000-0000-0000-0000-0002 | red | Active | N/A | tor-b | cannot connect to fd00::2: connection refused',
-      'iris1 | eth1 |  | Idle | N/A | uplink | no router has been heard on eth1',
+      'iris1 | 10.0.0.1 |  | Established | up | tor-a |  | 30s | 150ms | ',
+      'iris1 | fd00-0000-0000-0000-0000-0000-0000-0002 | red | Active | N/A | tor-b | cannot connect to fd00::2: connection refused |  |  | ',
+      'iris1 | eth1 |  | Idle | N/A | uplink | no router has been heard on eth1 |  |  | ',
     ],
   )
   for (const state of states.values()) assert.deepEqual(readSessionState(state), state)
@@ -44,7 +45,33 @@ test('an object is another one if its labels have to be, and its name is valid h
   assert.match(nameWith({}, `${'a'.repeat(239)}.b`), /^a{239}-[0-9a-f]{8}$/)
 })
 
-const TOR = { node: 'n', peer: '10.0.0.2', vrf: '', bfdStatus: 'N/A', bgpPeer: 'tor' }
+test('sessionStates reports the detection time of the router, and graceful restart only if both sides have it', () => {
+  const restart = { type: 'gracefulRestart', restarting: false, notification: true, restartSeconds: 120 } as const
+  const enabled = [{ ...restart, families: [{ family: 'ipv4', preserved: true }] }] as const
+  const helperOnly = [{ ...restart, families: [] }]
+  const readTimers = (ours: Open['capabilities'], theirs: Open['capabilities']) => {
+    const peers = PEERS.slice(0, 1).map(({ session, ...view }) => {
+      const [sent, received] = [
+        { ...session.sent, capabilities: ours },
+        { ...session.sent, capabilities: theirs },
+      ]
+      return { ...view, session: { ...session, sent, received } }
+    })
+    // The router accepts a packet only every 2 s, whatever our profile says.
+    const [state] = sessionStates({
+      ...READINGS,
+      peers: () => peers,
+      bfd: () => [{ ...BFD, intervalMs: 2000 }],
+    }).values()
+    return `${state?.bfdDetectionTime} ${state?.gracefulRestartTime}`
+  }
+  assert.equal(readTimers(enabled, helperOnly), '6000ms 120s')
+  assert.equal(readTimers(enabled, []), '6000ms ')
+  assert.equal(readTimers(helperOnly, enabled), '6000ms ')
+})
+
+const NO_TIMERS = { holdTime: '', bfdDetectionTime: '', gracefulRestartTime: '' }
+const TOR = { node: 'n', peer: '10.0.0.2', vrf: '', bfdStatus: 'N/A', bgpPeer: 'tor', ...NO_TIMERS }
 const UP: SessionState = { ...TOR, bgpStatus: 'Established', message: '' }
 const down = (message: string): SessionState => ({ ...TOR, bgpStatus: 'Active', message })
 
@@ -76,12 +103,24 @@ function rig(left: Readonly<Record<string, SessionState>> = {}) {
     log: createLog('info', (line) => lines.push(line)),
   })
   for (const [name, status] of Object.entries(left)) assert.ok(states.take(event('applied', name, status)))
-  const become = (state: SessionState | null) => {
+  const become = (state: SessionState | null, { isSilent = false } = {}) => {
     now = state
-    states.changed()
+    if (!isSilent) states.changed()
   }
   return { clock, states, become, faults, lines, take: () => calls.splice(0) }
 }
+
+test('SessionStates writes BFD timers that change without an event', async () => {
+  const { clock, states, become, take } = rig()
+  const state = { ...UP, bfdStatus: 'up', bfdDetectionTime: '900ms' }
+  states.begin()
+  become(state)
+  await clock.advance(20 * SECOND)
+  assert.equal(take().length, 1)
+  become({ ...state, bfdDetectionTime: '9000ms' }, { isSilent: true })
+  await clock.advance(20 * SECOND)
+  assert.equal(take().length, 1)
+})
 
 /** The states of a session, with their times in seconds, and what is written when. */
 const STORIES: [name: string, happens: readonly [number, SessionState | null][], written: readonly string[]][] = [

@@ -26,11 +26,15 @@ export type SessionStatesOptions = Readonly<{
 
 type Entry = { wanted: SessionState | null; told: SessionState | null; sinceMs: number; writtenMs: number[] }
 
+/** BFD renegotiates its timers without a change of state (RFC 5880 §6.8.3), and no event tells us so. */
+const BFD_RESYNC_MS = 5000
+
 export class SessionStates {
   readonly #options: SessionStatesOptions
   readonly #entries = new Map<string, Entry>()
   readonly #queue: WorkQueue
   #timer: Timer | undefined
+  #resyncTimer: Timer | undefined
   #isOpen = false
 
   constructor(options: SessionStatesOptions) {
@@ -77,6 +81,10 @@ export class SessionStates {
       entry.wanted = states.get(name) ?? null
       if (wasRight) entry.sinceMs = this.#options.clock.monotonicMs()
     }
+    this.#resyncTimer?.cancel()
+    if (states.values().some(({ bfdStatus }) => bfdStatus === 'up')) {
+      this.#resyncTimer = this.#options.clock.after(BFD_RESYNC_MS, () => this.changed())
+    }
     this.#look()
   }
 
@@ -84,6 +92,7 @@ export class SessionStates {
   close(): void {
     this.#isOpen = false
     this.#timer?.cancel()
+    this.#resyncTimer?.cancel()
     this.#queue.close()
   }
 

@@ -58,6 +58,10 @@ spec:
               description: The state of the session.
               type: object
               properties:
+                bfdDetectionTime:
+                  description: How long the router waits for a BFD packet from this node, as negotiated, such as 900ms; empty
+                    unless both BGP and BFD are up.
+                  type: string
                 bfdStatus:
                   description: State of the BFD session with this router, up or down; N/A if the BGPPeer has no bfdProfile.
                   type: string
@@ -67,6 +71,13 @@ spec:
                 bgpStatus:
                   description: Established, if routes are sent; Active, if the node tries to reach the router or waits for it;
                     Idle, if it does not try.
+                  type: string
+                gracefulRestartTime:
+                  description: How long the router keeps the routes after it has lost the session, such as 120s; empty unless
+                    the session is established with graceful restart.
+                  type: string
+                holdTime:
+                  description: The negotiated hold time, such as 90s; 0s if the session never expires; empty unless it is established.
                   type: string
                 message:
                   description: Why there is no session, as far as the node knows. Of an established session, the

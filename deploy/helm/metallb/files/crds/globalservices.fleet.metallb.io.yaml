@@ -25,6 +25,9 @@ spec:
         - jsonPath: .status.message
           name: Why
           type: string
+        - jsonPath: .status.lastHeartbeatTime
+          name: Updated
+          type: date
         - jsonPath: .metadata.creationTimestamp
           name: Age
           type: date
@@ -237,6 +240,11 @@ spec:
                   description: Number of endpoints here that can serve.
                   type: integer
                   minimum: 0
+                lastHeartbeatTime:
+                  description: When the fleet controller last wrote this status. It does so every 30 s, or every N s if the cluster has
+                    N > 30 GlobalServices. A much older status, with its conditions, may no longer be true.
+                  type: string
+                  format: date-time
                 leaderSince:
                   description: The acquireTime of the Lease of the fleet controller that has confirmed this status. After an outage,
                     the other clusters wait until both are the same.

@@ -1,0 +1,147 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The precondition of `strict`: routers must drop the routes of a speaker that has frozen or lost power before another cluster
+ * can take the Leases. Such a speaker withdraws nothing, so only BFD or the BGP hold timer removes its routes.
+ */
+import type { KubeObject } from '../lib/object.ts'
+import { textAt } from '../lib/unchecked.ts'
+import { PREFIX, WRITTEN } from '../model/annotations.ts'
+import { parseDuration } from '../model/duration.ts'
+import { parseSelectors } from '../model/parse-selector.ts'
+import { Report } from '../model/report.ts'
+import type { BGPAdvertisementSpec } from '../model/resources.generated.ts'
+import { type Labels, matchesAny, type Selector } from '../model/selector.ts'
+import { shorten } from '../model/wording.ts'
+import type { MemberProblem } from './problems.ts'
+import { LEASE_MS, SURE_MS } from './quorum.ts'
+
+/** A speaker checks its permits once a second, so it may freeze that long after a permit has ended, with its routes in place. */
+const PERMIT_CHECK_MS = 1000
+/** The longest time for which a router may keep the routes of a silent speaker. */
+export const MAX_ROUTE_RETENTION_MS = LEASE_MS - SURE_MS - PERMIT_CHECK_MS
+const LIMIT = `${MAX_ROUTE_RETENTION_MS / 1000} s`
+
+/** The result of checking one BGP session. A session that is down carries no routes, and has no problem. */
+export type SessionCheck = Readonly<{
+  node: string
+  bgpPeer: string
+  isEstablished: boolean
+  problem: MemberProblem | null
+}>
+
+/** Checks the `status` of a BGPSessionState, which has the timers that the speaker and the router have negotiated. */
+export function checkSession(status: unknown): SessionCheck {
+  const [node, bgpPeer] = [textAt(status, 'node'), textAt(status, 'bgpPeer')]
+  const isEstablished = textAt(status, 'bgpStatus') === 'Established'
+  const session = `BGPPeer ${shorten(bgpPeer)} of node ${shorten(node)}`
+  return { node, bgpPeer, isEstablished, problem: isEstablished ? checkTimers(status, session) : null }
+}
+
+function checkTimers(status: unknown, session: string): MemberProblem | null {
+  const readMs = (field: string) => parseDuration(textAt(status, field))
+  const negotiatedHoldMs = readMs('holdTime')
+  if (negotiatedHoldMs === undefined) {
+    return describeUnknown(`the BGPSessionState for ${session} has no holdTime; upgrade the speakers and the CRDs`)
+  }
+  // RFC 4271 §4.2: with a hold time of zero, the session never expires.
+  const holdMs = negotiatedHoldMs || Number.POSITIVE_INFINITY
+  const bfdStatus = textAt(status, 'bfdStatus')
+  const bfdMs = (bfdStatus === 'up' && readMs('bfdDetectionTime')) || Number.POSITIVE_INFINITY
+  // RFC 4724 §4.2: the restart time begins when the router notices that the session has ended.
+  const restartMs = readMs('gracefulRestartTime') ?? 0
+  const retentionMs = Math.min(holdMs, bfdMs) + restartMs
+  if (retentionMs <= MAX_ROUTE_RETENTION_MS) return null
+  const causes = [
+    ...(Math.min(holdMs, bfdMs) > MAX_ROUTE_RETENTION_MS ? [describeSlowDetection(bfdStatus)] : []),
+    ...(restartMs > 0 ? ['graceful restart is on; turn it off in the BGPPeer'] : []),
+  ]
+  const time = Number.isFinite(retentionMs) ? `for ${retentionMs / 1000} s` : 'without a time limit'
+  const message = `two clusters may serve at once if a speaker of this cluster hangs: ${session} keeps its routes ${time}, and strict allows ${LIMIT}: ${causes.join('; ')}`
+  return { code: 'slowWithdrawal', message }
+}
+
+function describeSlowDetection(bfdStatus: string): string {
+  if (bfdStatus === 'up')
+    return 'BFD is too slow; lower transmitInterval, detectMultiplier or the receive interval of the router'
+  if (bfdStatus === 'down') return 'BFD is configured but not up; enable it on the router'
+  return `it has no BFD; set its bfdProfile, or a holdTime of at most ${LIMIT}`
+}
+
+function describeUnknown(why: string): MemberProblem {
+  return {
+    code: 'withdrawalUnknown',
+    message: `it is not known whether routers drop the routes of this cluster within ${LIMIT}, as strict needs: ${why}`,
+  }
+}
+
+/** Which Services a BGPAdvertisement sends to which BGPPeers. Empty lists are no restriction. */
+export type AdvertisementScope = Readonly<{
+  pools: readonly string[]
+  poolSelectors: readonly Selector[]
+  serviceSelectors: readonly Selector[]
+  peers: readonly string[]
+}>
+
+/** Reads a BGPAdvertisement. The controller reports its errors; here an invalid requirement selects everything. */
+export function parseAdvertisementScope({ spec: given, metadata }: KubeObject): AdvertisementScope {
+  const spec = (given ?? {}) as BGPAdvertisementSpec
+  const reporter = new Report(metadata.namespace).about('BGPAdvertisement', metadata.name)
+  return {
+    pools: spec.ipAddressPools ?? [],
+    poolSelectors: parseSelectors(spec.ipAddressPoolSelectors, 'spec.ipAddressPoolSelectors', reporter),
+    serviceSelectors: parseSelectors(spec.serviceSelectors, 'spec.serviceSelectors', reporter),
+    peers: spec.peers ?? [],
+  }
+}
+
+/** By BGPPeer: its worst session. A slow one is worse than an unknown one, and any established one outranks one that is down. */
+export function findWorstSessions(sessions: Iterable<SessionCheck>): ReadonlyMap<string, SessionCheck> {
+  // The order by node keeps the message the same, whichever order the events had.
+  const sorted = [...sessions].toSorted((a, b) => rateSession(a) - rateSession(b) || (a.node < b.node ? 1 : -1))
+  return new Map(sorted.map((session) => [session.bgpPeer, session]))
+}
+
+function rateSession({ isEstablished, problem }: SessionCheck): number {
+  return Number(isEstablished) + Number(problem !== null) + Number(problem?.code === 'slowWithdrawal')
+}
+
+export type WithdrawalInputs = Readonly<{
+  advertisements: readonly AdvertisementScope[]
+  /** IPAddressPools, by name. */
+  pools: ReadonlyMap<string, Pick<KubeObject, 'metadata'>>
+  /** As `findWorstSessions` returns them. */
+  sessions: ReadonlyMap<string, SessionCheck>
+}>
+
+/**
+ * Returns why routers may keep the routes of a strict Service for too long, or null if all sessions that can get these routes
+ * are known to drop them in time. It does not matter whether the cluster serves now, so a standby is checked before a failover.
+ */
+export function findWithdrawalProblem(service: KubeObject['metadata'], inputs: WithdrawalInputs): MemberProblem | null {
+  const peers = selectPeers(service, inputs)
+  const sessions = [...inputs.sessions.values()].filter(({ bgpPeer }) => peers?.has(bgpPeer) ?? true)
+  const [worst] = sessions.toSorted((a, b) => rateSession(b) - rateSession(a) || (a.bgpPeer < b.bgpPeer ? -1 : 1))
+  if (worst?.isEstablished) return worst.problem
+  return describeUnknown('no BGPSessionState shows an established session for this Service; see kubectl metallb peers')
+}
+
+/**
+ * The names of the BGPPeers that can get routes of the Service; null: all. If the advertisements do not fit the Service or the
+ * sessions, as while a pool or a peer is renamed, all peers count. Node selectors are ignored, which also errs on the safe side.
+ */
+function selectPeers(
+  { labels, annotations }: KubeObject['metadata'],
+  { advertisements, pools, sessions }: WithdrawalInputs,
+): ReadonlySet<string> | null {
+  const pool = pools.get(annotations[PREFIX + WRITTEN] ?? '')?.metadata
+  const applying = advertisements.filter(
+    (scope) => matchesAny(scope.serviceSelectors, labels) && (!pool || selectsPool(scope, pool.name, pool.labels)),
+  )
+  const isOpen = ({ peers }: AdvertisementScope) => peers.length === 0 || peers.some((name) => !sessions.has(name))
+  return applying.length === 0 || applying.some(isOpen) ? null : new Set(applying.flatMap(({ peers }) => peers))
+}
+
+function selectsPool({ pools, poolSelectors }: AdvertisementScope, name: string, labels: Labels): boolean {
+  if (poolSelectors.length === 0) return pools.length === 0 || pools.includes(name)
+  return pools.includes(name) || matchesAny(poolSelectors, labels)
+}
