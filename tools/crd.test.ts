@@ -411,6 +411,7 @@ const COLUMNS: [plural: string, versions: string[], columns: string[], group?: s
       'Traffic .status.traffic string',
       'Hostnames .spec.hostnames string',
       'Why .status.message string',
+      'Updated .status.lastHeartbeatTime date',
       'Age .metadata.creationTimestamp date',
     ],
     'fleet.metallb.io',

@@ -45,26 +45,28 @@ test('an object is another one if its labels have to be, and its name is valid h
   assert.match(nameWith({}, `${'a'.repeat(239)}.b`), /^a{239}-[0-9a-f]{8}$/)
 })
 
+/** Returns the BFD detection time and the restart time of a session with these capabilities. */
+function readTimers(ours: Open['capabilities'], theirs: Open['capabilities']): string {
+  const peers = PEERS.slice(0, 1).map(({ session, ...view }) => {
+    const [sent, received] = [
+      { ...session.sent, capabilities: ours },
+      { ...session.sent, capabilities: theirs },
+    ]
+    return { ...view, session: { ...session, sent, received } }
+  })
+  // The router accepts a packet only every 2 s, whatever our profile says.
+  const [state] = sessionStates({
+    ...READINGS,
+    peers: () => peers,
+    bfd: () => [{ ...BFD, intervalMs: 2000 }],
+  }).values()
+  return `${state?.bfdDetectionTime} ${state?.gracefulRestartTime}`
+}
+
 test('sessionStates reports the detection time of the router, and graceful restart only if both sides have it', () => {
   const restart = { type: 'gracefulRestart', restarting: false, notification: true, restartSeconds: 120 } as const
   const enabled = [{ ...restart, families: [{ family: 'ipv4', preserved: true }] }] as const
   const helperOnly = [{ ...restart, families: [] }]
-  const readTimers = (ours: Open['capabilities'], theirs: Open['capabilities']) => {
-    const peers = PEERS.slice(0, 1).map(({ session, ...view }) => {
-      const [sent, received] = [
-        { ...session.sent, capabilities: ours },
-        { ...session.sent, capabilities: theirs },
-      ]
-      return { ...view, session: { ...session, sent, received } }
-    })
-    // The router accepts a packet only every 2 s, whatever our profile says.
-    const [state] = sessionStates({
-      ...READINGS,
-      peers: () => peers,
-      bfd: () => [{ ...BFD, intervalMs: 2000 }],
-    }).values()
-    return `${state?.bfdDetectionTime} ${state?.gracefulRestartTime}`
-  }
   assert.equal(readTimers(enabled, helperOnly), '6000ms 120s')
   assert.equal(readTimers(enabled, []), '6000ms ')
   assert.equal(readTimers(helperOnly, enabled), '6000ms ')
