@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** docs/metrics.md lists exactly the metrics that there are, each with its type and labels. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { systemClock } from '../../src/lib/clock.ts'
@@ -20,6 +21,7 @@ import {
   registerRingMetrics,
   registerSpeakerMetrics,
 } from '../../src/programs/speaker/metrics.ts'
+import { CheckpointHealth } from '../../src/programs/speaker/restart/checkpoint-health.ts'
 import { registerPeerMetrics } from '../../src/programs/speaker/routers/bgp-metrics.ts'
 import { files, read } from './tree.ts'
 
@@ -72,6 +74,7 @@ function registered(daemon: DaemonName): string[] {
     const conflicts = { active: unasked, counts: unasked }
     registerSpeakerMetrics(metrics, { node: '', configuration, conflicts, ...readings })
     registerConnectionMetrics(metrics, { read: unasked })
+    new CheckpointHealth().registerMetrics(metrics)
     registerLookMetrics(metrics, { report: unasked })
     registerRingMetrics(metrics, '', { members: unasked, absent: unasked })
     const peers = { node: '', peers: unasked, configured: unasked, sent: unasked, held: unasked, bfd: unasked }

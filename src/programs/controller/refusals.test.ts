@@ -52,6 +52,7 @@ const SCENES: Readonly<Record<RefusalCode, readonly KubeObject[]>> = {
   unknownFamily: [four, service('web', {}, { clusterIP: 'None', clusterIPs: ['None'] })],
   conflictingRequest: [four, wants({}, { loadBalancerIP: '192.0.2.1' })],
   invalidRequest: [four, wants({ loadBalancerIPs: 'x' })],
+  objectTooLarge: [four, { ...binder, metadata: { ...binder.metadata, truncated: ['metadata.labels'] } }],
   familyMismatch: [four, wants({ loadBalancerIPs: '2001:db8::1' })],
   unknownPool: [four, service('web', { 'address-pool': 'five' })],
   poolHeldBack: [four, service('web', { 'address-pool': 'late' })],

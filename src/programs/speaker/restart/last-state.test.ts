@@ -127,15 +127,15 @@ test('a place where nothing can be written is a fault that names it', async () =
   await assert.rejects(written(join(file, 'state'), [now('a', 1)]), /^Fault: cannot write .*\/speaker-state\/state: /)
 })
 
-test('a write that fails leaves the state before it, and can be repeated', async () => {
+test('LastState is unreadable after a failed write, until a later write catches up', async () => {
   const path = place()
   const state = new LastState(path)
-  await state.write([now('a', 1)])
+  await state.write([now('a', 1), now('c', 3)])
   await assert.rejects(state.write([gone('a'), FORMLESS]), /^Fault: cannot write/)
-  assert.deepEqual(valuesIn(path), [1])
+  assert.throws(() => valuesIn(path), /it is out of date, because a write has failed$/)
   await state.write([gone('a'), now('b', 2)])
   state.close()
-  assert.deepEqual(valuesIn(path), [2])
+  assert.deepEqual(valuesIn(path), [2, 3])
 })
 
 test('if the first write fails, what an earlier process stored is gone: it would bring back what was deleted', async () => {

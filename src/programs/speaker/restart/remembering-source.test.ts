@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from 'node:assert/strict'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -9,8 +10,10 @@ import { SERVICES } from '../../../kube/resource.ts'
 import { Trimmer } from '../../../kube/trim.ts'
 import { type Clock, systemClock } from '../../../lib/clock.ts'
 import { createLog } from '../../../lib/log.ts'
+import { Metrics } from '../../../lib/metrics.ts'
 import { type KubeObject, keyOfObject, type ObjectSource } from '../../../lib/object.ts'
 import { Catalog } from '../catalog.ts'
+import { CheckpointHealth } from './checkpoint-health.ts'
 import { LastState } from './last-state.ts'
 import { type RememberingOptions, RememberingSource } from './remembering-source.ts'
 
@@ -47,7 +50,7 @@ function behindDoor(api: MemoryObjects): { source: ObjectSource; open: () => voi
   return { source: { ...source, start }, open: door.resolve }
 }
 
-type Around = Partial<Pick<RememberingOptions, 'clock' | 'isAway' | 'storesSecrets'>>
+type Around = Partial<Pick<RememberingOptions, 'clock' | 'isAway' | 'storesSecrets' | 'onWrite'>>
 
 function speak(source: ObjectSource, path: string, around: Around = {}) {
   const { clock = FAST, isAway = () => false, storesSecrets = false } = around
@@ -62,6 +65,7 @@ function speak(source: ObjectSource, path: string, around: Around = {}) {
     log: createLog('info', (line) => lines.push(line)),
     onFresh: () => freshCount++,
     isAway,
+    ...(around.onWrite && { onWrite: around.onWrite }),
   })
   const started = remembering.start({
     onEvents: (events) => {
@@ -111,11 +115,12 @@ test('an annotation and a field that plan/ begins to read need no change here: r
   const { metadata, ...web } = service('web', '192.0.2.1')
   const annotations = { 'metallb.io/made-up': 'x', 'example.com/other': 'y' }
   const status = { ...Object(web['status']), madeUp: 7 }
-  const sent = new Trimmer(SERVICES).trim({ ...web, metadata: { ...metadata, annotations }, status })
+  // The Trimmer has an allowlist of fields, so it is the one place that must learn of a new one.
+  const sent = new Trimmer(SERVICES).trim({ ...web, metadata: { ...metadata, annotations } })
   assert.ok(sent)
   const api: ObjectSource = {
     ...new MemoryObjects().open(),
-    start: async ({ onEvents }) => onEvents([{ type: 'applied', object: sent }]),
+    start: async ({ onEvents }) => onEvents([{ type: 'applied', object: { ...sent, status } }]),
   }
   for (const source of [api, behindDoor(new MemoryObjects()).source]) {
     const { started, stop, known, catalog } = speak(source, path)
@@ -230,6 +235,46 @@ test('a run directory that cannot be written for a while costs a sentence, and n
   mkdirSync(path)
   await settled()
   assert.equal(new LastState(join(path, 'state')).read().objects.length, 2)
+  await stop()
+})
+
+test('CheckpointHealth reports a failing write as a metric and a finding, until a write succeeds', async () => {
+  const path = place()
+  writeFileSync(path, '')
+  const [api, health, metrics] = [new MemoryObjects(), new CheckpointHealth(), new Metrics()]
+  const told: string[] = []
+  health.registerMetrics(metrics)
+  health.onFindings((findings) => told.push(findings.map(({ code }) => code).join()))
+  api.apply(service('a', '192.0.2.1'))
+  const { started, stop } = speak(api.open(), join(path, 'state'), { onWrite: (error) => health.record(error) })
+  await started
+  await settled()
+  assert.match(metrics.render(), /^metallb_speaker_checkpoint_failing 1$/m)
+  rmSync(path)
+  mkdirSync(path)
+  await stop()
+  assert.match(metrics.render(), /^metallb_speaker_checkpoint_failing 0$/m)
+  assert.deepEqual(told, ['', 'checkpointFailed', ''])
+})
+
+test('RememberingSource stores the deletion of a Service at once, and other changes within a second', async () => {
+  const waits: number[] = []
+  const clock: Clock = {
+    ...FAST,
+    after(delayMs) {
+      waits.push(delayMs)
+      return { cancel() {} }
+    },
+  }
+  const source: ObjectSource = {
+    ...new MemoryObjects().open(),
+    start: async ({ onEvents }) => {
+      for (const type of ['applied', 'deleted'] as const) onEvents([{ type, object: service('a', '192.0.2.1') }])
+    },
+  }
+  const { started, stop } = speak(source, place(), { clock })
+  await started
+  assert.deepEqual(waits.slice(0, 2), [1000, 0])
   await stop()
 })
 

@@ -1,0 +1,151 @@
+// SPDX-License-Identifier: Apache-2.0
+/** A field that exceeds its limit is unknown. No decision may treat the part that was kept as the whole. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { parseGlobalService } from '../../src/fleet/parse-global-service.ts'
+import { Clashes } from '../../src/ipam/clashes.ts'
+import { converge } from '../../src/ipam/converge.ts'
+import { Ledger } from '../../src/ipam/ledger.ts'
+import { GLOBAL_SERVICES, NAMESPACES, SERVICES } from '../../src/kube/resource.ts'
+import { openSink } from '../../src/kube/sink.ts'
+import { Trimmer } from '../../src/kube/trim.ts'
+import { systemClock } from '../../src/lib/clock.ts'
+import type { KubeObject } from '../../src/lib/object.ts'
+import { keptBySpeaker, parseService } from '../../src/model/service.ts'
+import { holdingOf } from '../../src/plan/eligibility.ts'
+import { writeOf } from '../../src/programs/controller/holding.ts'
+import { l2, load, namespace, pool } from '../model/objects.ts'
+import { ScriptedApi } from '../sim/scripted-api.ts'
+
+const ADDRESS = '192.0.2.1'
+const HELD = { loadBalancer: { ingress: [{ ip: ADDRESS }] } }
+const createMap = (prefix = '') => Object.fromEntries(Array.from({ length: 200 }, (_, at) => [`${prefix}k${at}`, 'v']))
+/** Port 443 comes after the limit. */
+const MANY_PORTS = [...Array.from({ length: 1000 }, (_, at) => ({ port: 1000 + at })), { port: 443 }]
+const SHARES = { 'metallb.io/allow-shared-ip': 'key', 'metallb.io/loadBalancerIPs': ADDRESS }
+
+type Parts = Readonly<{ metadata?: object; spec?: object; status?: object }>
+
+function createService({ metadata, spec, status }: Parts): KubeObject {
+  const trimmed = new Trimmer(SERVICES).trim({
+    metadata: { name: 'web', namespace: 'shop', ...metadata },
+    spec: { type: 'LoadBalancer', clusterIP: '10.96.0.1', ports: [{ port: 443 }], ...spec },
+    status,
+  })
+  return trimmed ?? assert.fail('the Service has no name')
+}
+
+function parse(object: KubeObject) {
+  const parsed = parseService(object, { fillDefaults: false })
+  return parsed.ok ? parsed.service : assert.fail('the Service is invalid')
+}
+
+function loadModel(...objects: readonly KubeObject[]) {
+  return load(...objects).model ?? assert.fail('the configuration is invalid')
+}
+
+/** Returns the address and the refusal of each Service, decided in this order. */
+function allocate(configuration: readonly KubeObject[], ...services: readonly Parts[]): readonly string[] {
+  const ledger = new Ledger(loadModel(...configuration).pools)
+  return services.map((parts) => {
+    const { lease, refusal } = converge(ledger, parse(createService(parts)))
+    return [lease?.ips, refusal?.code].filter(Boolean).join(' ')
+  })
+}
+
+const createPool = (spec: object = {}) => pool('a', [`${ADDRESS}/32`], spec)
+const NOT_BARRED = [{ matchExpressions: [{ key: 'k199', operator: 'DoesNotExist' }] }]
+
+for (const [name, parts] of [
+  ['labels', { metadata: { labels: createMap() } }],
+  ['annotations of ours', { metadata: { annotations: createMap('metallb.io/') } }],
+  ['ports and a sharing key', { metadata: { annotations: SHARES }, spec: { ports: MANY_PORTS } }],
+  [
+    'selector entries and a sharing key',
+    { metadata: { annotations: SHARES }, spec: { selector: createMap(), externalTrafficPolicy: 'Local' } },
+  ],
+] as const) {
+  test(`a Service with too many ${name} gets no address, and keeps the one that it has`, () => {
+    assert.deepEqual(allocate([createPool()], parts), ['objectTooLarge'])
+    assert.deepEqual(allocate([createPool()], { ...parts, status: HELD }), [`${ADDRESS} objectTooLarge`])
+  })
+}
+
+test('a Service that shares with nobody gets an address with any number of ports and selector entries', () => {
+  const spec = { ports: MANY_PORTS, selector: createMap(), externalTrafficPolicy: 'Local' }
+  assert.deepEqual(allocate([createPool()], { spec }), [ADDRESS])
+})
+
+test('a port beyond the limit is never used by two Services on one address', () => {
+  const small = { metadata: { name: 'small', annotations: SHARES } }
+  const large = { metadata: { annotations: SHARES }, spec: { ports: MANY_PORTS }, status: HELD }
+  assert.deepEqual(allocate([createPool()], small, large), [ADDRESS, 'objectTooLarge'])
+  assert.deepEqual(allocate([createPool()], large, small), [`${ADDRESS} objectTooLarge`, 'addressInUse'])
+})
+
+test('a Service with too many labels keeps its address in a pool that selects by labels', () => {
+  const selecting = createPool({ serviceAllocation: { serviceSelectors: [{ matchLabels: { k199: 'v' } }] } })
+  const parts = { metadata: { labels: createMap() }, status: HELD }
+  assert.deepEqual(allocate([selecting], parts), [`${ADDRESS} objectTooLarge`])
+})
+
+test('a Namespace with too many labels neither opens a pool nor sends its Services to another one', () => {
+  const large = new Trimmer(NAMESPACES).trim({ metadata: { name: 'shop', labels: createMap() } })
+  assert.ok(large)
+  const selecting = createPool({ serviceAllocation: { namespaceSelectors: NOT_BARRED } })
+  const objects = [large, namespace('bank', { k199: 'v' }), selecting, pool('public', ['203.0.113.1/32'])]
+  const stranger = { metadata: { namespace: 'bank', annotations: { 'metallb.io/address-pool': 'a' } } }
+  assert.deepEqual(allocate(objects, {}, stranger), ['objectTooLarge', 'poolNotForService'])
+  assert.deepEqual(allocate(objects, { status: HELD }), [ADDRESS])
+})
+
+const MANY_ADDRESSES = { loadBalancer: { ingress: Array.from({ length: 300 }, () => ({ ip: ADDRESS })) } }
+
+for (const [name, parts, advertisement, expected] of [
+  ['labels that nothing selects by', { metadata: { labels: createMap() } }, {}, 'announced'],
+  ['labels to select by', { metadata: { labels: createMap() } }, { serviceSelectors: NOT_BARRED }, 'objectTooLarge'],
+  ['annotations of ours', { metadata: { annotations: createMap('fleet.metallb.io/') } }, {}, 'objectTooLarge'],
+  ['addresses', { status: MANY_ADDRESSES }, {}, 'objectTooLarge'],
+  ['ports', { spec: { ports: MANY_PORTS } }, {}, 'announced'],
+] as const) {
+  test(`a speaker's plan for a Service with too many ${name}, also from its checkpoint: ${expected}`, () => {
+    const stored = JSON.parse(JSON.stringify(keptBySpeaker(createService({ status: HELD, ...parts }))))
+    const holding = holdingOf(parse(stored), loadModel(createPool(), l2('a', advertisement)))
+    assert.equal(holding.ok ? 'announced' : holding.silence.reason, expected)
+  })
+}
+
+test('a Service of another class with too many addresses gets a Warning', () => {
+  const service = parse(createService({ status: MANY_ADDRESSES }))
+  const [event] = new Clashes(new Ledger([])).warningsOf({ service, isForeign: true })
+  assert.equal(event?.reason, 'objectTooLarge')
+})
+
+test('the controller does not write a truncated status back', async () => {
+  const conditions = Array.from({ length: 40 }, (_, at) => ({ type: `example.com/c${at}`, status: 'True' }))
+  const object = createService({ status: { ...MANY_ADDRESSES, conditions } })
+  const condition = { status: 'False', reason: 'otherLoadBalancer', message: 'a' } as const
+  const api = new ScriptedApi()
+  const options = { api, versions: { wrote() {} }, mayWrite: () => true, clock: systemClock, owner: () => null }
+  const write = writeOf(object, { ips: [], pool: null, condition, announced: null, isTheirs: true }, 'now')
+  api.answers.push({})
+  await openSink({ ...options, component: 'controller' }).writeStatus(write)
+  const [request] = api.requests
+  assert.equal(request?.contentType, 'application/strategic-merge-patch+json')
+  assert.deepEqual(request.body, {
+    metadata: { resourceVersion: '', annotations: { 'metallb.io/ip-allocated-from-pool': null } },
+    status: {
+      conditions: [
+        { type: 'metallb.io/AddressAssigned', ...condition, lastTransitionTime: 'now' },
+        { type: 'metallb.io/Announced', $patch: 'delete' },
+      ],
+    },
+  })
+})
+
+test('a GlobalService with too large a spec is invalid, instead of getting the defaults', () => {
+  const spec = { strict: true, address: 'x'.repeat(50_000) }
+  const object = new Trimmer(GLOBAL_SERVICES).trim({ metadata: { name: 'web' }, spec })
+  const parsed = object && parseGlobalService(object)
+  assert.deepEqual(parsed?.ok === false && parsed.problems.map(({ code }) => code), ['objectTooLarge'])
+})
