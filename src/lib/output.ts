@@ -16,3 +16,11 @@ export function escaped(text: string): string {
 export function writeText(text: string, stream: NodeJS.WritableStream = process.stdout): boolean {
   return stream.write(escaped(text))
 }
+
+/**
+ * Makes a daemon drop what it cannot write to standard output or error, for example on a full disk or a closed pipe. Without a
+ * listener, Node turns the error into an uncaught exception. Both streams stay usable, so logging resumes with the next write.
+ */
+export function ignoreOutputErrors(): void {
+  for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {})
+}

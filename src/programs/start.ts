@@ -3,6 +3,7 @@
  * Picks the program by its name. Each program is loaded on demand, so that a daemon does not load the modules of the
  * others or of the command line.
  */
+import { ignoreOutputErrors } from '../lib/output.ts'
 import { supervise } from '../lib/supervise.ts'
 import { CONTROLLER_FLAGS, FLEET_FLAGS, IDLE_VARIABLES, SPEAKER_FLAGS } from './flags/daemon-flags.ts'
 import { type Program, program } from './flags/program.ts'
@@ -39,6 +40,7 @@ const DAEMONS: Readonly<Record<string, Program>> = {
 export function start(argv: readonly string[]): void {
   const [, , name = '', ...args] = argv
   const daemon = Object.hasOwn(DAEMONS, name) ? DAEMONS[name] : undefined
+  if (daemon) ignoreOutputErrors()
   supervise('metallb', daemon ? ended(daemon.start(name, args)) : runCommand(argv.slice(2)))
 }
 

@@ -3,6 +3,7 @@
 #define _GNU_SOURCE
 #include <endian.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -243,7 +244,17 @@ static bool read_number(const char *text, uint32_t least, uint32_t *number) {
   return *end == '\0' && value >= least && value <= 10000000;
 }
 
+/* A log line that cannot be written is dropped. By default, a closed pipe or a file size limit would end the process. A closed
+ * standard descriptor would be reused for one of our sockets, which would then receive the log. */
+static void ignore_output_errors(void) {
+  signal(SIGPIPE, SIG_IGN);
+  signal(SIGXFSZ, SIG_IGN);
+  for (int descriptor = STDIN_FILENO; descriptor <= STDERR_FILENO; descriptor++)
+    if (fcntl(descriptor, F_GETFD) < 0 && open("/dev/null", O_RDWR) < 0) return;
+}
+
 int main(int count, char **arguments) {
+  ignore_output_errors();
   const char *path = "/run/metallb-connections/socket";
   bool removing = false;
   for (int i = 1; i < count; i++) {
