@@ -116,6 +116,7 @@ export const CHECKS: readonly Check[] = [
     'bgpSessionsNotChecked',
   ),
   onNodes('nodes', 'no other program uses a port of a speaker', 'hostPortInUse'),
+  onNodes('nodes', 'speakers can write their checkpoints', 'checkpointFailed'),
   onNodes('nodes', 'the nodes have the interfaces that advertisements name', 'interfaceMissing'),
   onNodes('nodes', 'the interfaces for Layer 2 have a carrier', 'noCarrier'),
   onNodes('nodes', 'no node waits to get its addresses back', 'nodeWaits'),

@@ -15,6 +15,7 @@ export const NODE_CODES = {
   bgpSessionConflict: 'warning',
   bgpSessionsNotChecked: 'warning',
   hostPortInUse: 'warning',
+  checkpointFailed: 'warning',
   interfaceMissing: 'warning',
   noCarrier: 'warning',
   healthCheckNeverPassed: 'warning',

@@ -38,6 +38,7 @@ import type { Stations } from './look/stations.ts'
 import { lookAtNode } from './node/look-at-node.ts'
 import { NodeCheck } from './node/node-check.ts'
 import { tornFindings } from './node/torn-ring.ts'
+import { CheckpointHealth } from './restart/checkpoint-health.ts'
 import { LastState } from './restart/last-state.ts'
 import { RememberingSource } from './restart/remembering-source.ts'
 import { type Discovery, type DiscoveryPlace, PodDiscovery } from './ring/discovery.ts'
@@ -99,7 +100,9 @@ export async function openCluster(flags: SpeakerFlags, daemon: DaemonBase): Prom
   const place = { api, namespace, clock, log }
   const kube = openSource({ ...place, versions: new Versions(), wanted: wantedIn(namespace), random: Math.random })
   const { promise: fresh, resolve: onFresh } = Promise.withResolvers<void>()
-  const remembering = await openMemory(kube, { ...daemon, onFresh, keepsPorts: flags.connections === 'find' })
+  const health = new CheckpointHealth()
+  health.registerMetrics(daemon.metrics)
+  const remembering = await openMemory(kube, { ...daemon, health, onFresh, keepsPorts: flags.connections === 'find' })
   const stopping = new AbortController()
   const { signal } = stopping
   const installation = new Installation({ ...place, signal })
@@ -112,6 +115,7 @@ export async function openCluster(flags: SpeakerFlags, daemon: DaemonBase): Prom
     const { speaker, connections } = parts
     let counting: Timer | null = null
     const reports = openReports(parts, { ...place, kube, flags })
+    health.onFindings((findings) => reports.found(findings, 'checkpoint'))
     const check = checkNode(parts, reports, daemon)
     const advance = openAdvance(parts, (surrounding) => reports.surrounded(surrounding))
     const drainCounter = connections && countWhileDrained(speaker, connections, reports)
@@ -215,13 +219,17 @@ function checkNode(parts: Reported, reports: Reports, { portConflicts }: DaemonB
   return check
 }
 
-type Memory = Pick<DaemonBase, 'directory' | 'log'> & Readonly<{ onFresh(): void; keepsPorts: boolean }>
+type Memory = Pick<DaemonBase, 'directory' | 'log'> &
+  Readonly<{ health: CheckpointHealth; onFresh(): void; keepsPorts: boolean }>
 
 /** The source of all objects. With a run directory it keeps them for a restart without an API server. */
-async function openMemory(kube: KubeSource, { directory, log, onFresh, keepsPorts }: Memory): Promise<ObjectSource> {
+async function openMemory(kube: KubeSource, memory: Memory): Promise<ObjectSource> {
+  const { directory, log, health, onFresh, keepsPorts } = memory
   const place = directory.usable ? directory.path : null
-  if (!directory.usable)
+  if (!directory.usable) {
     log.warn('the last known state stays in memory: a restart will need the API server', { error: directory.why })
+    health.record(directory.why)
+  }
   return new RememberingSource(kube, {
     lastState: place === null ? null : new LastState(join(place, 'speaker-state')),
     storesSecrets: place !== null && (await isMemory(place)),
@@ -229,6 +237,7 @@ async function openMemory(kube: KubeSource, { directory, log, onFresh, keepsPort
     log,
     isAway: () => !kube.connection.up,
     onFresh,
+    onWrite: (error) => health.record(error),
     keepsPorts,
   })
 }

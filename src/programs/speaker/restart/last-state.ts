@@ -3,7 +3,7 @@
  * The objects that a speaker knows, in an SQLite file for the next start. SQLite keeps the file whole if the process is
  * killed. Only a crash of the machine can damage the file, because fsync would stop the event loop.
  */
-import { closeSync, constants, lstatSync, openSync, rmSync, statSync } from 'node:fs'
+import { chmodSync, closeSync, constants, lstatSync, openSync, rmSync, statSync } from 'node:fs'
 import { DatabaseSync } from 'node:sqlite'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { Fault, reasonOf } from '../../../lib/fault.ts'
@@ -19,12 +19,19 @@ const SET_UP = `PRAGMA synchronous = OFF; PRAGMA cache_size = -100;
 const BUSY_MS = 1000
 /** Objects that are written before the event loop turns: about 2 ms. */
 const AT_ONCE = 100
+const CURRENT_MODE = 0o600
+/**
+ * The mode of a file that lacks changes, because a write has failed. Changing the mode needs no free space. Unlike deleting the
+ * file, it lets a later write catch up, and the speaker has no other copy of the objects to write them all again.
+ */
+const STALE_MODE = 0o200
 
 export class LastState {
   readonly #path: string
   #database: DatabaseSync | null = null
   /** Whether the content is from an earlier process. */
   #isOld = true
+  #isStale = false
 
   constructor(path: string) {
     this.#path = path
@@ -44,8 +51,8 @@ export class LastState {
 
   /**
    * Stores changes. The first call replaces what an earlier process stored. Throws Fault if that fails: the caller can try
-   * the same changes again. The file is then as it was before, or gone if an earlier process wrote it: that would bring
-   * back Services that were deleted.
+   * the same changes again. Until that succeeds no process reads the file, because it would bring back Services that were
+   * deleted.
    */
   async write(events: Iterable<ObjectEvent>): Promise<void> {
     try {
@@ -62,10 +69,23 @@ export class LastState {
       }
       database.exec('COMMIT')
       this.#isOld = false
+      if (this.#isStale) chmodSync(this.#path, CURRENT_MODE)
+      this.#isStale = false
     } catch (thrown) {
       if (this.#isOld) this.remove()
-      else if (this.#database?.isTransaction) this.#database.exec('ROLLBACK')
+      else this.#markStale()
       throw this.#fault('write', thrown)
+    }
+  }
+
+  /** Never throws. If the file cannot be marked, it is deleted and stays open, so that all later writes fail, too. */
+  #markStale(): void {
+    this.#isStale = true
+    try {
+      chmodSync(this.#path, STALE_MODE)
+      if (this.#database?.isTransaction) this.#database.exec('ROLLBACK')
+    } catch {
+      this.#unlink()
     }
   }
 
@@ -77,6 +97,10 @@ export class LastState {
   /** Deletes the file. Never throws: what cannot be deleted cannot be opened either. */
   remove(): void {
     this.close()
+    this.#unlink()
+  }
+
+  #unlink(): void {
     try {
       for (const path of this.#files()) rmSync(path, { force: true, recursive: true })
     } catch {}
@@ -98,8 +122,9 @@ export class LastState {
       const stats = lstatSync(path, { throwIfNoEntry: false })
       const distrust = stats ? distrustOf(stats) : null
       if (distrust !== null) throw new Error(`${path} ${distrust}`)
+      if (stats && (stats.mode & 0o777) === STALE_MODE) throw new Error('it is out of date, because a write has failed')
     }
-    closeSync(openSync(this.#path, constants.O_RDWR | constants.O_CREAT | CAUTIOUS, 0o600))
+    closeSync(openSync(this.#path, constants.O_RDWR | constants.O_CREAT | CAUTIOUS, CURRENT_MODE))
     this.#database = new DatabaseSync(this.#path, { timeout: BUSY_MS })
     this.#database.exec(SET_UP)
     return this.#database

@@ -45,6 +45,8 @@ export type RememberingOptions = Readonly<{
   isAway(): boolean
   /** The source itself has answered, and the stored objects are no longer in use. */
   onFresh(): void
+  /** Called after each write with its error, or with null if it succeeded. */
+  onWrite?(error: string | null): void
 }>
 
 /** Delivers what `source` delivers. `start` resolves with the first objects, fresh or stored. */
@@ -56,6 +58,8 @@ export class RememberingSource implements ObjectSource {
   /** Changes that are not stored yet, the latest of each object. */
   #waiting = new Map<string, ObjectEvent>()
   #timer: Timer | undefined
+  /** Whether the last write failed. The next one then waits for RETRY_MS, whatever changes. */
+  #isFailing = false
   #writing: Promise<void> = Promise.resolve()
   #fresh = false
   #stopped = false
@@ -106,6 +110,8 @@ export class RememberingSource implements ObjectSource {
   }
 
   #take(events: readonly ObjectEvent[], listener: ObjectListener): void {
+    // A speaker that is killed before it has stored a deletion would announce that Service again.
+    const isUrgent = this.#ends.size > 0 || events.some(isServiceDeletion)
     if (this.#fresh) listener.onEvents(events)
     else {
       this.#fresh = true
@@ -118,12 +124,14 @@ export class RememberingSource implements ObjectSource {
       const isStored = storesSecrets || !needsSecret(object)
       this.#waiting.set(keyOfObject(object), isStored ? event : { type: 'deleted', object })
     }
-    this.#writeAfter(WRITE_MS)
+    if (isUrgent && !this.#isFailing) this.#writeAfter(0, { replacesTimer: true })
+    else this.#writeAfter(WRITE_MS)
   }
 
-  #writeAfter(delayMs: number): void {
-    if (this.#stopped) return
-    this.#timer ??= this.#options.clock.after(delayMs, () => {
+  #writeAfter(delayMs: number, { replacesTimer = false } = {}): void {
+    if (this.#stopped || (this.#timer && !replacesTimer)) return
+    this.#timer?.cancel()
+    this.#timer = this.#options.clock.after(delayMs, () => {
       this.#timer = undefined
       this.#writing = this.#writing.then(() => this.#write())
       supervise('writing the last known state', this.#writing)
@@ -170,9 +178,12 @@ export class RememberingSource implements ObjectSource {
   async #write(): Promise<void> {
     const events = this.#waiting
     this.#waiting = new Map()
-    if (events.size === 0) return
+    if (events.size === 0 || !this.#lastState) return
     try {
-      await this.#lastState?.write(events.values())
+      await this.#lastState.write(events.values())
+      if (this.#isFailing) this.#options.log.info('the last known state is stored again')
+      this.#isFailing = false
+      this.#options.onWrite?.(null)
     } catch (thrown) {
       if (!(thrown instanceof Fault)) throw thrown
       this.#keep(events, thrown.message)
@@ -182,17 +193,24 @@ export class RememberingSource implements ObjectSource {
   /** Holds changes that could not be written for the next attempt. */
   #keep(events: ReadonlyMap<string, ObjectEvent>, error: string): void {
     const { log } = this.#options
+    const fields = { code: 'checkpointFailed', error }
+    this.#isFailing = true
+    this.#options.onWrite?.(error)
     this.#waiting = new Map([...events, ...this.#waiting])
     if (this.#waiting.size > MOST_WAITING) {
       this.#lastState?.remove()
       this.#lastState = null
       this.#waiting.clear()
-      log.warn('the last known state cannot be stored any more: a restart will need the API server', { error })
+      log.warn('the last known state cannot be stored any more: a restart will need the API server', fields)
     } else {
-      log.warn('the last known state cannot be stored; the next attempt is in 30 seconds', { error })
-      this.#writeAfter(RETRY_MS)
+      log.warn('the last known state cannot be stored; the next attempt is in 30 seconds', fields)
+      this.#writeAfter(RETRY_MS, { replacesTimer: true })
     }
   }
+}
+
+function isServiceDeletion({ type, object }: ObjectEvent): boolean {
+  return type === 'deleted' && object.kind === 'Service'
 }
 
 /** Every node has every Service of the cluster, in memory and in the file. */
