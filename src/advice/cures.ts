@@ -13,6 +13,7 @@ const CURES: Readonly<Record<Unannounced['reason'], string>> = {
   invalidIP: 'set spec.loadBalancerClass, so that only one load balancer writes the status',
   ipNotAllowed: '',
   notOwner: '',
+  objectTooLarge: 'make that field smaller',
   noMatchingAdvertisement:
     'create an L2Advertisement or a BGPAdvertisement for the pool, or correct the selectors of one',
   sharedByClusters: 'create a BGPAdvertisement for the pool',

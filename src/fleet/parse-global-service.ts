@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import { parseIp } from '../lib/ip.ts'
 import { type KubeObject, refOf } from '../lib/object.ts'
+import { describeLimit, findTruncated } from '../lib/object-limits.ts'
 import type { Problem } from '../lib/problem.ts'
 import { reportDuplicates } from '../model/duplicates.ts'
 import { parseDuration } from '../model/duration.ts'
@@ -15,6 +17,7 @@ export const GLOBAL_SERVICE_CODES = [
   'invalidFailback',
   'invalidWeight',
   'invalidStrict',
+  'objectTooLarge',
 ] as const
 
 export type ParsedGlobalService =
@@ -25,6 +28,8 @@ export type ParsedGlobalService =
 export function parseGlobalService(object: KubeObject): ParsedGlobalService {
   const { namespace, name, creationTimestamp = '' } = object.metadata
   const flaws = new ObjectProblems(refOf(object))
+  const truncated = findTruncated(object.metadata, 'spec', 'metadata.annotations')
+  if (truncated) flaws.error('objectTooLarge', truncated, `${describeLimit(truncated)}; make that field smaller`)
   const spec = new Section(object.spec, 'spec', flaws)
   const policy = spec.oneOf('policy', ['all', 'failover', 'weighted']) ?? 'all'
   const members = spec.sections('clusters')

@@ -47,7 +47,8 @@ export function place(ledger: Ledger, { service, terms }: Request, ips: readonly
   }
   const buggy = pool.avoidBuggyIps ? ips.find(isBuggy) : undefined
   if (buggy) return no(addressAvoided(buggy, pool.name))
-  const mismatch = mismatchOf(pool, service)
+  const isHolder = () => ips.every((ip) => addressesOf(service).includes(formatIp(ip)))
+  const mismatch = mismatchOf(pool, service, isHolder)
   if (mismatch !== null) return no(poolNotForService(pool.name, mismatch, ips))
   return { ok: true, bid: { pool: pool.name, ips, terms } }
 }

@@ -9,6 +9,7 @@ import { namesOf } from '../model/wording.ts'
 import { allocateExactly, type Found, no } from './admit.ts'
 import { familiesOf, primaryOf } from './family.ts'
 import type { Bid, Ledger } from './ledger.ts'
+import { refuseOversizedNamespace } from './oversized.ts'
 import { automaticGroups, mismatchOf } from './pools.ts'
 import { suits, unlessHeldBack, whyNoneAutomatic, whyNothingFree, whyWithheld } from './reasons.ts'
 import { isOwnDespiteHint, recall } from './recall.ts'
@@ -27,6 +28,8 @@ function search(ledger: Ledger, request: Request): Found {
   const { service, wanted, pool, stack } = request
   if (ledger.pools.length === 0) return no(noPools())
   if (!wanted.ok) return no(wanted.refusal)
+  const oversized = refuseOversizedNamespace(ledger.pools, service)
+  if (oversized) return no(oversized)
   if (stack === null) return no(unknownFamily(service.headless))
   if (wanted.ips.length > 0) return allocateExactly(ledger, request, wanted.ips)
   if (stack === 'dual' && service.ipFamilyPolicy === 'SingleStack') return no(singleStackWithTwo())

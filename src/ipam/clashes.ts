@@ -11,6 +11,7 @@
  */
 
 import { parseIp } from '../lib/ip.ts'
+import { describeLimit, findTruncated } from '../lib/object-limits.ts'
 import type { Pool } from '../model/pool.ts'
 import { classOf, type Service } from '../model/service.ts'
 import { describeService } from '../model/tenancy.ts'
@@ -25,6 +26,8 @@ export const CLASH_CODES = ['externalIPIgnored', 'addressUsedTwice', 'addressNot
 
 /** `isForeign`: a LoadBalancer of a class that is not ours. */
 export type Party = Readonly<{ service: Service; isForeign: boolean }>
+
+const BEYOND_LIMIT = 'no speaker announces the Service, and its later addresses may be allocated to other Services'
 
 export class Clashes {
   readonly #ledger: Ledger
@@ -53,8 +56,10 @@ export class Clashes {
     const [ignored] = onlyExternal(service).flatMap((address) => this.#whyIgnored(address, party) ?? [])
     const [twice] = addressesOf(service).flatMap((address) => this.#whoElse(address, party) ?? [])
     const notOwned = explainNotOwned(this.#ledger, service)
+    const truncated = party.isForeign && findTruncated(service, 'status.loadBalancer.ingress')
     return [
       ...(notOwned === null ? [] : [warning('addressNotOwned', notOwned)]),
+      ...(truncated ? [warning('objectTooLarge', `${describeLimit(truncated)}; ${BEYOND_LIMIT}`)] : []),
       ...(ignored === undefined ? [] : [warning('externalIPIgnored', ignored)]),
       ...(twice === undefined ? [] : [warning('addressUsedTwice', twice)]),
     ]

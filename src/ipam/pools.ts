@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Selects the pools that a Service may use, and their order. */
+import { findTruncated } from '../lib/object-limits.ts'
 import type { Pool } from '../model/pool.ts'
 import { matches, type Requirement, type Selector } from '../model/selector.ts'
 import type { Service } from '../model/service.ts'
@@ -8,17 +9,26 @@ import { join, list } from '../model/wording.ts'
 /**
  * Why serviceAllocation excludes this Service from the pool, as the end of a sentence about the pool; null: it does
  * not. Namespaces and selectors must both match. One entry of each list is enough, and an empty list restricts nothing.
+ * Labels that exceed their limit are unknown. They exclude a Service from the pool, unless `isHolder` says that it
+ * already has the addresses in question.
  *
  * The tenant reads this, so it never names other namespaces. Any tenant could copy the labels, so only one whose namespace the
  * pool lists learns them.
  */
-export function mismatchOf({ allocation }: Pool, service: Service): string | null {
+export function mismatchOf({ allocation }: Pool, service: Service, isHolder = () => false): string | null {
   if (!allocation) return null
   const { namespaces, serviceSelectors } = allocation
-  if (namespaces.size > 0 && !namespaces.has(service.namespace)) {
+  const { unknownNamespaces } = allocation
+  // A pool whose selectors match no Namespace is open to all, so one with unknown labels must not count as no match.
+  const isUnknown = unknownNamespaces && (namespaces.size === 0 || unknownNamespaces.has(service.namespace))
+  if (isUnknown) {
+    if (!isHolder()) return 'selects Namespaces by their labels, and a Namespace has too many labels to be read'
+  } else if (namespaces.size > 0 && !namespaces.has(service.namespace)) {
     return `is pinned to other namespaces than ${service.namespace}`
   }
   if (serviceSelectors.length === 0) return null
+  if (findTruncated(service, 'metadata.labels'))
+    return isHolder() ? null : 'selects Services by their labels, and this one has too many labels to be read'
   if (serviceSelectors.some((selector) => matches(selector, service.labels))) return null
   if (namespaces.size > 0) return `is not for this Service: it wants ${join(serviceSelectors.map(describe), ' or ')}`
   return 'is not for this Service: its serviceSelectors want other labels'

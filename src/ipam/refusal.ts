@@ -33,6 +33,7 @@ export const REFUSAL_CODES = [
   'unknownFamily',
   'conflictingRequest',
   'invalidRequest',
+  'objectTooLarge',
   'familyMismatch',
   'poolHeldBack',
   ...POOL_REFUSALS,

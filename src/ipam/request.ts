@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import { formatIp, type Ip, parseIp, sameIp } from '../lib/ip.ts'
 import { annotation } from '../model/annotations.ts'
 import { FLEET_ADDRESS } from '../model/fleet.ts'
@@ -8,6 +9,7 @@ import { quote } from '../model/wording.ts'
 import { addressesIn } from './address-lists.ts'
 import { type Stack, stackOf } from './family.ts'
 import type { Bid, Ledger } from './ledger.ts'
+import { refuseOversized } from './oversized.ts'
 import { bound } from './promised.ts'
 import type { Refusal } from './refusal.ts'
 import { type Terms, termsOf } from './sharing.ts'
@@ -43,7 +45,9 @@ export function requestOf(service: Service, pools?: Pick<Ledger, 'poolAt'> | Led
     terms: termsOf(service),
     stack: service.headless ? null : stackOf(service.clusterFamilies),
   }
-  return pools && 'promises' in pools ? bound(pools, request) : request
+  const refusal = refuseOversized(service)
+  const resolved = pools && 'promises' in pools ? bound(pools, request) : request
+  return refusal ? { ...resolved, wanted: { ok: false, refusal } } : resolved
 }
 
 /** Whether the Service leaves the choice of its addresses to us. */

@@ -50,7 +50,8 @@ export function review(ledger: Ledger, request: Request): Review {
   if (missed) {
     const { refusal, waitsFor } = missed
     const message = `invalid requested loadbalancer IPs: ${refusal.message}` // row 10
-    const event = kept ? warning('LoadBalancerFailed', message) : allocationFailed(service.key, refusal)
+    const text = refusal.code === 'objectTooLarge' ? refusal.message : message
+    const event = kept ? warning('LoadBalancerFailed', text) : allocationFailed(service.key, refusal)
     return { kept, events: [...events, event], settled: true, refusal, waitsFor }
   }
   const stays = kept && wanted.ok && isEnough(request, wanted.ips, kept.ips) // row 11

@@ -3,8 +3,10 @@
  * Services may share an address if their sharing keys (annotation allow-shared-ip) are equal and not empty, they send
  * traffic to the same backends or spread it over the whole cluster, and no port is used twice.
  */
+
 import { annotation } from '../model/annotations.ts'
 import type { Service } from '../model/service.ts'
+import { findUnknownSharingField } from './oversized.ts'
 
 export type Terms = Readonly<{
   /** Plays no part in sharing. It decides which retained address the Service gets from a full pool. */
@@ -22,8 +24,10 @@ export type Terms = Readonly<{
   ports: readonly string[]
 }>
 
-/** The terms on which a Service shares its addresses. */
+/** The terms on which a Service shares its addresses. If they are not known in full, it shares with nobody. */
 export function termsOf(service: Service): Terms {
+  if (findUnknownSharingField(service))
+    return { namespace: service.namespace, sharingKey: '', backendKey: '', key: '', ports: [] }
   const sharingKey = annotation(service, 'allow-shared-ip') ?? ''
   const backendKey = service.externalTrafficPolicy === 'Local' ? canonical(service.podSelector) : ''
   return {

@@ -4,7 +4,7 @@
  * status subresource, with the resourceVersion that they are based on. If the object has changed since then, for
  * example by a paused leader, the API server refuses the write, and nothing is overwritten.
  *
- *   Service             PATCH services/NAME/status             merge patch
+ *   Service             PATCH services/NAME/status             merge patch; strategic if the status is too large to keep
  *   IPAddressPool       PATCH ipaddresspools/NAME/status       merge patch
  *   BGPPeer             PATCH bgppeers/NAME/status             merge patch
  *   GlobalService       PATCH globalservices/NAME/status       merge patch
@@ -23,8 +23,8 @@ import {
   type StatusWrite,
   type WriteOutcome,
 } from '../lib/object.ts'
-import { fieldAt, textAt } from '../lib/unchecked.ts'
-import { APPLY_PATCH, hasCode, type KubeApi, KubeFault, type KubeRequest, MERGE_PATCH } from './api.ts'
+import { fieldAt, listAt, textAt } from '../lib/unchecked.ts'
+import { APPLY_PATCH, hasCode, type KubeApi, KubeFault, type KubeRequest, MERGE_PATCH, STRATEGIC_PATCH } from './api.ts'
 import { EventRecorder } from './events.ts'
 import {
   ADDRESS_RESERVATIONS,
@@ -144,7 +144,7 @@ export class KubeSink implements ObjectSink {
     return this.#send(object.kind, {
       method: 'PATCH',
       path: statusPath(write),
-      contentType: MERGE_PATCH,
+      contentType: write.ownedConditions ? STRATEGIC_PATCH : MERGE_PATCH,
       body: { metadata, ...statusIn(write) },
     })
   }
@@ -245,9 +245,18 @@ function statusPath({ object: { kind, namespace, name } }: StatusWrite): string 
 }
 
 /** An empty status stays as it is: only annotations are written. */
-function statusIn({ object, status }: StatusWrite): Readonly<Record<string, unknown>> {
+function statusIn({ object, status, ownedConditions }: StatusWrite): Readonly<Record<string, unknown>> {
   if (Object.keys(status).length === 0) return {}
+  if (ownedConditions) return { status: mergeConditions(status, ownedConditions) }
   return { status: object.kind === 'Service' ? replacing(status) : status }
+}
+
+/** A strategic merge patch merges conditions by their type, so those of other programs stay without being sent. */
+function mergeConditions(status: StatusWrite['status'], owned: readonly string[]): Readonly<Record<string, unknown>> {
+  const conditions = owned.map(
+    (type) => listAt(status, 'conditions').find((one) => textAt(one, 'type') === type) ?? { type, $patch: 'delete' },
+  )
+  return { ...('loadBalancer' in status && replacing(status)), conditions }
 }
 
 /** A merge patch keeps fields that it does not name, so the missing parts of the new status are removed by name. */

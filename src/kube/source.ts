@@ -1,9 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The API server as a source of objects. Each resource has its own follower (follower.ts); this file joins them. */
+
 import assert from 'node:assert/strict'
 import type { Clock } from '../lib/clock.ts'
 import type { Log } from '../lib/log.ts'
-import { keyOfRef, type ObjectEvent, type ObjectListener, type ObjectSource } from '../lib/object.ts'
+import {
+  type KubeObject,
+  keyOfObject,
+  keyOfRef,
+  type ObjectEvent,
+  type ObjectListener,
+  type ObjectSource,
+} from '../lib/object.ts'
+import { describeLimit } from '../lib/object-limits.ts'
 import type { ObjectRef, Problem } from '../lib/problem.ts'
 import { supervise } from '../lib/supervise.ts'
 import type { KubeApi } from './api.ts'
@@ -44,6 +53,9 @@ export function openSource(options: SourceOptions): KubeSource {
   return new Source(options)
 }
 
+/** Tenants can change oversized objects at any rate, so the log names at most one in this time. */
+const TRUNCATION_LOG_INTERVAL_MS = 10_000
+
 class Source implements KubeSource {
   readonly #options: SourceOptions
   readonly #followers: readonly Follower[]
@@ -54,6 +66,7 @@ class Source implements KubeSource {
   #initial: ObjectEvent[] | null = []
   #saidAway = false
   #stopped = false
+  #truncationLoggedMs = Number.NEGATIVE_INFINITY
   #waiting: (() => void)[] = []
 
   constructor(options: SourceOptions) {
@@ -124,8 +137,18 @@ class Source implements KubeSource {
 
   #take(events: readonly ObjectEvent[]): void {
     if (this.#stopped) return
+    for (const { type, object } of events) if (type === 'applied') this.#logTruncation(object)
     if (this.#initial) for (const event of events) this.#initial.push(event)
     else this.#listener?.onEvents(events)
+  }
+
+  #logTruncation(object: KubeObject): void {
+    const { truncated } = object.metadata
+    const { log, clock } = this.#options
+    if (!truncated || clock.monotonicMs() - this.#truncationLoggedMs < TRUNCATION_LOG_INTERVAL_MS) return
+    this.#truncationLoggedMs = clock.monotonicMs()
+    const message = `an object is not read in full: ${truncated.map(describeLimit).join('; ')}`
+    log.warn(message, { code: 'objectTooLarge', object: keyOfObject(object) })
   }
 
   #comesUp(index: number): void {

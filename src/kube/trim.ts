@@ -4,15 +4,19 @@
  * EndpointSlices are kept in memory, so the rest is dropped here: mostly managedFields, kubectl's copy of the last
  * applied object, and the addresses of Pods.
  *
+ * What is kept of the kinds that tenants write is bounded in every field (`lib/object-limits.ts`).
+ *
  * Nothing is validated here. A field of the wrong type is kept, and the model reports it with its name.
  */
 
-import { type KubeObject, MOST_EXTERNAL_IPS, type ObjectMeta, REPLACES } from '../lib/object.ts'
-import { type Fields, isRecord } from '../lib/unchecked.ts'
+import { type KubeObject, type ObjectMeta, REPLACES } from '../lib/object.ts'
+import { type Fields, fieldsOf, isRecord, listAt } from '../lib/unchecked.ts'
+import { Limiter, measureEntry, measureJson } from './limiter.ts'
 import type { Resource } from './resource.ts'
 import { Strings } from './strings.ts'
+import { trimEndpointSlice, trimService } from './trim-service.ts'
 
-type Sections = (object: Fields, strings: Strings) => Fields
+type Sections = (object: Fields, limiter: Limiter) => Fields
 
 /** kubectl's copy of the whole object, as large as the object itself. */
 const LAST_APPLIED = 'kubectl.kubernetes.io/last-applied-configuration'
@@ -21,13 +25,8 @@ const NONE: Readonly<Record<string, string>> = Object.freeze({})
 
 /** The parts of each kind that are kept besides its metadata. Of any other kind, everything is kept. */
 const SECTIONS: Readonly<Record<string, Sections>> = {
-  Service: ({ spec, status }, strings) => ({
-    spec: serviceSpec(spec, strings),
-    ...kept('status', serviceStatus(status, strings)),
-  }),
-  EndpointSlice: ({ endpoints }, strings) => ({
-    endpoints: each(endpoints, (endpoint) => trimEndpoint(endpoint, strings)),
-  }),
+  Service: trimService,
+  EndpointSlice: trimEndpointSlice,
   Node: ({ spec, status }) => ({ ...kept('spec', nodeSpec(spec)), status: nodeStatus(status) }),
   Namespace: () => ({}),
   Secret: only('type', 'data'),
@@ -39,7 +38,7 @@ const SECTIONS: Readonly<Record<string, Sections>> = {
   ServiceBGPStatus: only('status'),
   BGPSessionState: only('status'),
   ConfigurationState: only('status'),
-  GlobalService: only('spec', 'status'),
+  GlobalService: trimGlobalService,
   AddressReservation: only('spec', 'status'),
 }
 /** Other kinds of metallb.io that users write; nobody reads their status. */
@@ -49,20 +48,13 @@ const SPEC_ONLY = only('spec')
 const OURS = 'metallb.io/'
 /** Kinds whose annotations are read. Of Nodes and BGPPeers some are read; those of other kinds are dropped. */
 const ANNOTATED: ReadonlySet<string> = new Set(['Service', 'Secret', 'GlobalService', 'IPAddressPool'])
-/** Maximum number of characters in the annotations of an object. Those that are read take some hundred. */
-const MOST_ANNOTATED = 8192
+/** Annotations under metallb.io, its subdomains and the older prefix. They are the ones that decisions depend on. */
+const OUR_ANNOTATION = /^(?:(?:[a-z]+\.)?metallb\.io|metallb\.universe\.tf)\//
+/** Kinds whose labels tenants can write. Nodes often have hundreds of labels, and only administrators and kubelets write them. */
+const WITH_LIMITED_LABELS: ReadonlySet<string> = new Set(['Service', 'Namespace', 'GlobalService', 'EndpointSlice'])
 /** Kinds without events. Events about an object need its uid. */
 const WITHOUT_IDENTITY: ReadonlySet<string> = new Set(['EndpointSlice', 'Namespace'])
 
-/** Fields of a Service's spec that are not read. */
-const SERVICE_UNREAD: ReadonlySet<string> = new Set(
-  (
-    'allocateLoadBalancerNodePorts externalName internalTrafficPolicy ' +
-    'publishNotReadyAddresses sessionAffinity sessionAffinityConfig trafficDistribution'
-  ).split(' '),
-)
-/** Source ranges are only shown to people. */
-const MOST_RANGES = 64
 const POD_STATUS = ['phase', 'podIP', 'podIPs', 'hostIP', 'conditions']
 /** Conditions of Nodes that are read. The others change with every heartbeat. */
 const NODE_CONDITIONS: ReadonlySet<unknown> = new Set(['Ready', 'NetworkUnavailable'])
@@ -83,10 +75,14 @@ export class Trimmer {
 
   /** Returns the parts that are kept; null if the object has no name, so that it is not from an API server. */
   trim(object: unknown): KubeObject | null {
-    const metadata = isRecord(object) && isRecord(object['metadata']) ? this.#metadata(object['metadata']) : null
+    const limiter = new Limiter(this.#strings)
+    const metadata = this.#metadata(fieldsOf(fieldsOf(object)['metadata']), limiter)
     if (!isRecord(object) || !metadata) return null
     const { kind } = this.#resource
-    return { apiVersion: this.#apiVersion, kind, metadata, ...this.#sections(object, this.#strings) }
+    const sections = this.#sections(object, limiter)
+    const { truncated } = limiter
+    const marked = truncated.length === 0 ? metadata : { ...metadata, truncated }
+    return { apiVersion: this.#apiVersion, kind, metadata: marked, ...sections }
   }
 
   /** Returns a deleted object of which only the name is known. */
@@ -95,15 +91,15 @@ export class Trimmer {
     return { apiVersion: this.#apiVersion, kind, metadata: { name, namespace, labels: NONE, annotations: NONE } }
   }
 
-  #metadata(metadata: Fields): ObjectMeta | null {
+  #metadata(metadata: Fields, limiter: Limiter): ObjectMeta | null {
     const { name, namespace, resourceVersion, creationTimestamp, deletionTimestamp, uid } = metadata
     if (typeof name !== 'string' || name === '') return null
     const { kind } = this.#resource
     const common = {
       name,
       namespace: typeof namespace === 'string' ? this.#strings.share(namespace) : '',
-      labels: this.#labels(metadata['labels']),
-      annotations: this.#annotations(metadata['annotations']),
+      labels: this.#labels(metadata['labels'], limiter),
+      annotations: this.#annotations(metadata['annotations'], limiter),
       resourceVersion: typeof resourceVersion === 'string' ? resourceVersion : '',
       ...(typeof deletionTimestamp === 'string' && { deletionTimestamp }),
     }
@@ -111,99 +107,54 @@ export class Trimmer {
     return { ...common, uid, creationTimestamp }
   }
 
-  #annotations(annotations: unknown): ObjectMeta['annotations'] {
+  #annotations(annotations: unknown, limiter: Limiter): ObjectMeta['annotations'] {
     const { kind } = this.#resource
-    if (ANNOTATED.has(kind)) return shortest(this.#texts(annotations, LAST_APPLIED))
-    if (kind === 'BGPPeer' && isRecord(annotations)) return shortest(this.#texts({ [REPLACES]: annotations[REPLACES] }))
-    if (kind !== 'Node' || !isRecord(annotations)) return NONE
-    return this.#texts(Object.fromEntries(Object.entries(annotations).filter(([key]) => key.startsWith(OURS))))
+    if (!ANNOTATED.has(kind) && kind !== 'BGPPeer' && kind !== 'Node') return NONE
+    const entries = listTexts(annotations)
+    if (kind === 'Node') return this.#share(entries.filter(([key]) => key.startsWith(OURS)))
+    const read = entries.filter(([key]) => (kind === 'BGPPeer' ? key === REPLACES : key !== LAST_APPLIED))
+    const chosen = limiter.choose('metadata.annotations', read, { measure: measureEntry, isOurs })
+    if (chosen !== read && chosen.filter(isOurs).length < read.filter(isOurs).length)
+      limiter.mark('metadata.annotations')
+    return this.#share(chosen)
   }
 
-  #labels(labels: unknown): ObjectMeta['labels'] {
-    if (this.#resource.kind !== 'EndpointSlice') return this.#texts(labels)
-    const service = isRecord(labels) && Object.hasOwn(labels, SERVICE_NAME) ? labels[SERVICE_NAME] : undefined
-    return typeof service === 'string' ? { [SERVICE_NAME]: service } : NONE
+  #labels(labels: unknown, limiter: Limiter): ObjectMeta['labels'] {
+    const { kind } = this.#resource
+    const entries = listTexts(kind === 'EndpointSlice' ? pick(labels, [SERVICE_NAME]) : labels)
+    return this.#share(WITH_LIMITED_LABELS.has(kind) ? limiter.allOrNone('metadata.labels', entries) : entries)
   }
 
-  /** Keeps only strings: no other value is valid there. */
-  #texts(map: unknown, without = ''): Readonly<Record<string, string>> {
-    if (!isRecord(map)) return NONE
-    const entries = Object.entries(map).flatMap(([key, value]): [string, string][] =>
-      typeof value === 'string' && key !== without ? [[key, this.#strings.share(value)]] : [],
-    )
+  #share(entries: readonly TextEntry[]): Readonly<Record<string, string>> {
+    if (entries.length === 0) return NONE
     // fromEntries creates own properties for any name, also for `__proto__`.
-    return entries.length === 0 ? NONE : Object.fromEntries(entries)
+    return Object.fromEntries(entries.map(([key, value]) => [key, this.#strings.share(value)]))
   }
 }
 
-/** Drops the longest annotations if all are too long together: a tenant can write 250 kB into each Service. */
-function shortest(annotations: ObjectMeta['annotations']): ObjectMeta['annotations'] {
-  const entries = Object.entries(annotations).toSorted((a, b) => sizeOf(a) - sizeOf(b))
-  let size = 0
-  const end = entries.findIndex((entry) => {
-    size += sizeOf(entry)
-    return size > MOST_ANNOTATED
-  })
-  return end < 0 ? annotations : Object.fromEntries(entries.slice(0, end))
+type TextEntry = [key: string, value: string]
+
+/** Keeps only strings: no other value is valid in labels and annotations. */
+function listTexts(map: unknown): readonly TextEntry[] {
+  return Object.entries(fieldsOf(map)).filter((entry): entry is TextEntry => typeof entry[1] === 'string')
 }
 
-function sizeOf([key, value]: readonly [string, string]): number {
-  return key.length + value.length
+function isOurs([key]: TextEntry): boolean {
+  return OUR_ANNOTATION.test(key)
+}
+
+/** A section that exceeds its limit is dropped whole. The parser then rejects the spec, and the status is written anew. */
+function trimGlobalService({ spec, status }: Fields, limiter: Limiter): Fields {
+  const items = Math.max(listAt(spec, 'clusters').length, listAt(spec, 'hostnames').length)
+  return {
+    ...(limiter.fits('spec', { items, chars: measureJson(spec) }) && kept('spec', spec)),
+    ...(limiter.fits('status', { chars: measureJson(status) }) && kept('status', status)),
+  }
 }
 
 function everything(object: Fields): Fields {
   const { apiVersion: _, kind: __, metadata: ___, ...sections } = object
   return sections
-}
-
-function serviceSpec(spec: unknown, strings: Strings): unknown {
-  if (!isRecord(spec)) return spec
-  const read = Object.entries(spec).filter(([key]) => !SERVICE_UNREAD.has(key))
-  return Object.fromEntries(
-    read.map(([key, value]) => {
-      if (key === 'externalIPs' && Array.isArray(value)) return [key, value.slice(0, MOST_EXTERNAL_IPS)]
-      if (key === 'loadBalancerSourceRanges' && Array.isArray(value)) return [key, value.slice(0, MOST_RANGES)]
-      if (key === 'selector') return [key, sharedTexts(value, strings)]
-      return [
-        key,
-        key === 'ports'
-          ? each(value, (port) => pick(port, ['protocol', 'port', 'targetPort', 'nodePort']))
-          : strings.share(value),
-      ]
-    }),
-  )
-}
-
-/**
- * Keeps the node and the conditions of an endpoint. Only whether it has an address matters, not which one, so that the
- * result stays the same when Pods are replaced.
- */
-function trimEndpoint(endpoint: unknown, strings: Strings): unknown {
-  if (!isRecord(endpoint)) return endpoint
-  const { nodeName, conditions, addresses } = endpoint
-  const hasAddress = Array.isArray(addresses) && addresses.length > 0
-  return {
-    ...kept('nodeName', strings.share(nodeName)),
-    ...kept('conditions', sharedConditions(conditions)),
-    addresses: hasAddress ? SOME_ADDRESS : [],
-  }
-}
-
-const SOME_ADDRESS: readonly string[] = Object.freeze([''])
-const CONDITIONS = new Map<string, Fields>()
-
-/** There are at most 27 combinations, and each is stored once. */
-function sharedConditions(conditions: unknown): unknown {
-  if (!isRecord(conditions)) return conditions
-  const { ready, serving, terminating } = conditions
-  const values = [ready, serving, terminating]
-  if (!values.every((value) => value === undefined || typeof value === 'boolean')) return conditions
-  const key = values.join()
-  const known = CONDITIONS.get(key)
-  if (known) return known
-  const fresh = Object.freeze(picked(conditions, ['ready', 'serving', 'terminating']))
-  CONDITIONS.set(key, fresh)
-  return fresh
 }
 
 /** Keeps the networks of Pods, and the names of taints, if there are any. */
@@ -237,18 +188,6 @@ function nodeStatus(status: unknown): unknown {
     ),
     ...kept('conditions', each(read, nodeCondition)),
   }
-}
-
-/** Keeps everything, because conditions of other programs are written back with ours. */
-function serviceStatus(status: unknown, strings: Strings): unknown {
-  if (!isRecord(status) || status['conditions'] === undefined) return status
-  return { ...status, conditions: each(status['conditions'], (condition) => sharedTexts(condition, strings)) }
-}
-
-/** Returns the same map with shared copies of its texts. */
-function sharedTexts(map: unknown, strings: Strings): unknown {
-  if (!isRecord(map)) return map
-  return Object.fromEntries(Object.entries(map).map(([key, value]) => [key, strings.share(value)]))
 }
 
 function only(...keys: readonly string[]): Sections {

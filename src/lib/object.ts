@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Kubernetes objects as a source delivers them, before their fields are validated. */
+import type { LimitedField } from './object-limits.ts'
 import type { ObjectRef, Problem } from './problem.ts'
 import { type Fields, fieldsOf, listAt, textAt } from './unchecked.ts'
 
@@ -14,6 +15,8 @@ export type ObjectMeta = Readonly<{
   deletionTimestamp?: string
   uid?: string
   resourceVersion?: string
+  /** The fields that exceed their limits and were not kept in full. Only `kube/trim.ts` sets this; absent if there are none. */
+  truncated?: readonly LimitedField[]
 }>
 
 /** `spec`, `status` and the other sections (`data`, `endpoints`, …) are unchecked; the model validates them. */
@@ -84,6 +87,11 @@ export type StatusWrite = Readonly<{
   object: ObjectRef
   status: Readonly<Record<string, unknown>>
   annotations: Readonly<Record<string, string | null>>
+  /**
+   * Set if the writer does not know the whole status of a Service. The write then replaces only the conditions of these types,
+   * and `loadBalancer` only if `status` has it.
+   */
+  ownedConditions?: readonly string[]
   /** The version that this is based on. If set, the write succeeds only while the object has it. */
   resourceVersion?: string
 }>

@@ -7,7 +7,9 @@
  * reported once. A conflict is reported at the later object by name. The rules are MetalLB's, without those that only
  * protect FRR: there is one engine, and it supports several ASNs and router IDs on a node.
  */
+
 import type { KubeObject } from '../lib/object.ts'
+import { findTruncated } from '../lib/object-limits.ts'
 import { overlap, type Range } from '../lib/prefix.ts'
 import type { Problem } from '../lib/problem.ts'
 import { fieldAt } from '../lib/unchecked.ts'
@@ -62,7 +64,11 @@ export function draftModel(objects: Iterable<KubeObject>, { namespace, listens =
   refuseBgpExtras(inventory, report)
   const nodes = new Map(inventory.of('Node').map((object) => [object.metadata.name, parseNode(object)]))
   reportExcludeLabels(nodes, report)
-  const namespaces = new Map(inventory.of('Namespace').map(({ metadata }) => [metadata.name, metadata.labels]))
+  const namespaces = new Map(
+    inventory
+      .of('Namespace')
+      .map(({ metadata }) => [metadata.name, findTruncated(metadata, 'metadata.labels') ? null : metadata.labels]),
+  )
   const profiles = new Map(inventory.of('BFDProfile').map((object) => [object.metadata.name, parseBfdProfile(object)]))
   const parsedPools = read('IPAddressPool', (object, reporter) => parsePool(object, namespaces, reporter))
   const newPools = new Replacements(inventory.of('IPAddressPool'), report, admission)

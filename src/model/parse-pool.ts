@@ -17,8 +17,12 @@ export type ParsedPool = Readonly<{ pool: Pool; positions: readonly number[] }>
 
 type Flaw = Readonly<{ code: ModelCode; message: string }>
 
-/** Reads an IPAddressPool. `namespaces` has the labels of all Namespaces, by name. */
-export function parsePool(object: KubeObject, namespaces: ReadonlyMap<string, Labels>, reporter: Reporter): ParsedPool {
+/** Reads an IPAddressPool. `namespaces` has the labels of all Namespaces by name, and null for labels that are unknown. */
+export function parsePool(
+  object: KubeObject,
+  namespaces: ReadonlyMap<string, Labels | null>,
+  reporter: Reporter,
+): ParsedPool {
   const spec = (object.spec ?? {}) as Partial<IPAddressPoolSpec>
   const blocks: AddressBlock[] = []
   const positions: number[] = []
@@ -109,7 +113,7 @@ function parseRange(text: string, [start, end]: readonly [string, string]): Addr
 
 function parseAllocation(
   spec: NonNullable<IPAddressPoolSpec['serviceAllocation']>,
-  namespaces: ReadonlyMap<string, Labels>,
+  namespaces: ReadonlyMap<string, Labels | null>,
   reporter: Reporter,
 ): Allocation {
   const path = 'spec.serviceAllocation'
@@ -120,12 +124,17 @@ function parseAllocation(
   const selected =
     namespaceSelectors.length === 0
       ? []
-      : [...namespaces].filter(([, labels]) => matchesAny(namespaceSelectors, labels))
+      : [...namespaces].filter(([, labels]) => labels !== null && matchesAny(namespaceSelectors, labels))
+  const unknown =
+    namespaceSelectors.length === 0
+      ? []
+      : [...namespaces.keys()].filter((name) => namespaces.get(name) === null && !names.includes(name))
   // A section without any condition pins the pool for every Service; one whose conditions match nothing, for none.
   const unconditional = names.length + namespaceSelectors.length + serviceSelectors.length === 0
   return {
     priority: spec.priority ?? 0,
     namespaces: new Set([...names, ...selected.map(([name]) => name)]),
+    ...(unknown.length > 0 && { unknownNamespaces: new Set(unknown) }),
     serviceSelectors: unconditional ? [EVERYTHING] : serviceSelectors,
   }
 }

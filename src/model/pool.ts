@@ -14,6 +14,8 @@ export type Allocation = Readonly<{
   /** Lower numbers come first; 0 is unset and comes last. */
   priority: number
   namespaces: ReadonlySet<string>
+  /** Namespaces that namespaceSelectors may or may not match, because their labels exceed the limit. Absent if there are none. */
+  unknownNamespaces?: ReadonlySet<string>
   serviceSelectors: readonly Selector[]
 }>
 

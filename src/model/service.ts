@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import { type Family, formatIp, otherFamily, parseIp } from '../lib/ip.ts'
 import { type KubeObject, MOST_EXTERNAL_IPS, refOf } from '../lib/object.ts'
+import type { LimitedField } from '../lib/object-limits.ts'
 import type { Problem } from '../lib/problem.ts'
 import { fieldsOf, listAt, textAt } from '../lib/unchecked.ts'
 import { nameIn, PREFIX, WRITTEN } from './annotations.ts'
@@ -33,6 +35,8 @@ export type AnnouncedService = Readonly<{
   sourceRanges?: readonly string[]
   /** status.loadBalancer.ingress[]: `ip` '' for a hostname-only entry. */
   ingress: readonly Readonly<{ ip: string }>[]
+  /** The fields that exceed their limits, and are empty or incomplete here. Absent if there are none. */
+  truncated?: readonly LimitedField[]
 }>
 
 /** A Service with the fields that decide about its address. */
@@ -102,6 +106,7 @@ export function parseService(object: KubeObject, { fillDefaults }: { fillDefault
       .section('loadBalancer')
       .sections('ingress')
       .map((entry) => ({ ip: entry.string('ip') ?? '' })),
+    ...(metadata.truncated && { truncated: metadata.truncated }),
   }
   return flaws.problems.length === 0 ? { ok: true, service } : { ok: false, problems: flaws.problems }
 }

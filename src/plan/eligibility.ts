@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The conditions for announcing a Service, and the nodes that may answer for it on Layer 2. */
+
 import { formatIp, type Ip, parseIp } from '../lib/ip.ts'
 import { type NeighborProtocol, protocolOf } from '../lib/neighbors.ts'
+import { describeLimit, findTruncated, type LimitedField } from '../lib/object-limits.ts'
 import { describeUnusable } from '../lib/unusable-interface.ts'
 import type { L2Advertisement } from '../model/advertisement.ts'
 import { hasAnnotation } from '../model/annotations.ts'
@@ -45,9 +47,19 @@ export function holdingOf(service: AnnouncedService, model: Model): HeldAddresse
   const [first] = ips.keys()
   if (first === undefined) return silenced('noIPAllocated', `${key} has no address in status.loadBalancer.ingress yet`)
   const pool = model.poolIndex.findAll([...ips.values()])
+  const unknown = pool && findUnknownField(service, pool, model)
+  if (unknown) return silenced('objectTooLarge', `${key} is not announced, because ${describeLimit(unknown)}`)
   if (pool) return { ok: true, ips, ip: first, pool }
   const held = list([...ips.keys()])
   return silenced('ipNotAllowed', `no single IPAddressPool holds ${held} of ${key}; the controller will assign it anew`)
+}
+
+/** Returns a truncated field that decides how the Service is announced. Labels only do if an advertisement selects by them. */
+function findUnknownField(service: AnnouncedService, { name }: Pool, model: Model): LimitedField | undefined {
+  if (!service.truncated) return undefined
+  const ads = [...(model.l2ByPool.get(name) ?? []), ...(model.bgpByPool.get(name) ?? [])]
+  const labels = ads.some(({ serviceSelectors }) => serviceSelectors.length > 0) ? (['metadata.labels'] as const) : []
+  return findTruncated(service, 'metadata.annotations', 'status.loadBalancer.ingress', ...labels)
 }
 
 /** What decides which nodes may answer for a Service, once its advertisements are known. */

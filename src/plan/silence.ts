@@ -27,6 +27,8 @@ export const SILENCE_REASONS = [
   'noLocalEndpoints',
   'noEndpoints',
   'noPeer',
+  // Both protocols.
+  'objectTooLarge',
 ] as const
 
 export type SilenceReason = (typeof SILENCE_REASONS)[number]

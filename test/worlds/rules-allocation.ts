@@ -268,13 +268,13 @@ export const ALLOCATION_RULES = [
     [
       'requested-from-pinned',
       'a requested address must be of a pool that is for the Service',
-      'const mismatch = mismatchOf(pool, service)',
+      'const mismatch = mismatchOf(pool, service, isHolder)',
       'const mismatch = null',
     ],
     [
       'requested-from-manual',
       'a requested address may be of a pool with autoAssign off',
-      'const mismatch = mismatchOf(pool, service)',
+      'const mismatch = mismatchOf(pool, service, isHolder)',
       "const mismatch = pool.autoAssign ? mismatchOf(pool, service) : 'is manual'",
     ],
   ]),

@@ -3,8 +3,10 @@
  * What a Service holds, and what it should hold: addresses, the pool annotation and our conditions, which are written
  * together. Pure: the writer carries it out.
  */
+
 import { ALLOCATED_FROM_POOL, type Verdict } from '../../ipam/converge.ts'
 import { conditionOf, type KubeObject, refOf, type StatusWrite } from '../../lib/object.ts'
+import { findTruncated } from '../../lib/object-limits.ts'
 import { type Fields, fieldsOf, listAt, textAt } from '../../lib/unchecked.ts'
 
 export const CONDITION = 'metallb.io/AddressAssigned'
@@ -82,6 +84,8 @@ const OURS: ReadonlySet<string> = new Set([CONDITION, ANNOUNCED])
 export function writeOf(object: KubeObject, desired: Holding, now: string): StatusWrite {
   const status = fieldsOf(object['status'])
   const { resourceVersion } = object.metadata
+  // Writing back a truncated status would delete what other programs have written there.
+  const isPartial = findTruncated(object.metadata, 'status.conditions', 'status.loadBalancer') !== undefined
   const others = listAt(status, 'conditions').filter((entry) => !OURS.has(textAt(entry, 'type')))
   const ours = [
     [CONDITION, desired.condition],
@@ -93,12 +97,13 @@ export function writeOf(object: KubeObject, desired: Holding, now: string): Stat
   return {
     object: refOf(object),
     status: {
-      ...status,
+      ...(!isPartial && status),
       ...(!desired.isTheirs && {
         loadBalancer: desired.ips.length === 0 ? {} : { ingress: desired.ips.map((ip) => ({ ip })) },
       }),
-      conditions: [...others, ...conditions],
+      conditions: isPartial ? conditions : [...others, ...conditions],
     },
+    ...(isPartial && { ownedConditions: [...OURS] }),
     annotations: { [ALLOCATED_FROM_POOL]: desired.pool },
     ...(resourceVersion === undefined ? {} : { resourceVersion }),
   }
@@ -107,9 +112,10 @@ export function writeOf(object: KubeObject, desired: Holding, now: string): Stat
 /** Returns the object as it is after the write. */
 export function written(
   object: KubeObject,
-  { status, annotations }: StatusWrite,
+  { status: sent, annotations, ownedConditions }: StatusWrite,
   resourceVersion?: string,
 ): KubeObject {
+  const status = ownedConditions ? { ...fieldsOf(object['status']), ...sent } : sent
   const left = { ...object.metadata.annotations, ...annotations }
   const kept = Object.entries(left).filter((entry): entry is [string, string] => entry[1] !== null)
   const version = resourceVersion === undefined ? {} : { resourceVersion }

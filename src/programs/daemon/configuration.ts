@@ -195,6 +195,7 @@ function essenceOf(structure: Structure): unknown {
   const { metadata, ...sections } = structure.object
   return {
     labels: metadata.labels,
+    truncated: metadata.truncated,
     annotations: readAnnotations(metadata.annotations),
     problems: structure.problems,
     ...sections,

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Decides about each GlobalService whenever something has changed, and hands on what is to be written. */
+
 import { isDeepStrictEqual } from 'node:util'
 import type { FleetMemory } from '../../fleet/decide.ts'
 import { type Fingerprints, fingerprintOf, fingerprintsOf } from '../../fleet/fingerprint.ts'
@@ -15,6 +16,7 @@ import type { Clock } from '../../lib/clock.ts'
 import type { Ip } from '../../lib/ip.ts'
 import type { Log } from '../../lib/log.ts'
 import type { KubeObject } from '../../lib/object.ts'
+import { findTruncated } from '../../lib/object-limits.ts'
 import type { Problem } from '../../lib/problem.ts'
 import { FLEET_ADDRESS, fleetRouteOf, isDrainedBy } from '../../model/fleet.ts'
 import type { ClusterStates } from './cluster-states.ts'
@@ -229,7 +231,8 @@ export class Fleet {
     const isOurs = own.globalServices.has(key)
     const before = this.#entries.get(key)
     const known = before?.isOurs === isOurs ? before : null
-    const fingerprint = fingerprintOf(isOurs ? object['spec'] : [object['spec'], others.names])
+    const truncated = findTruncated(object.metadata, 'spec', 'metadata.annotations')
+    const fingerprint = fingerprintOf([object['spec'], isOurs ? truncated : others.names])
     if (known?.fingerprint === fingerprint) return { entry: known, problems: known.problems }
     const read = parseGlobalService(object)
     const fingerprints = fingerprintsOf(object)
