@@ -97,11 +97,11 @@ for (const [resource, sample, maxChars] of KINDS) {
 
   test(`Trimmer keeps a bounded part of a ${resource.kind} with several inflated fields`, () => {
     const step = fc.tuple(fc.constantFrom(...paths), fc.constantFrom(...Object.values(INFLATIONS).slice(0, 3)))
-    const holds = (steps: readonly (readonly [readonly string[], Inflation])[]) => {
+    const property = fc.property(fc.array(step, { minLength: 2, maxLength: 8 }), (steps) => {
       const object = steps.reduce<unknown>((before, [path, inflation]) => inflate(before, path, inflation), sample)
       return JSON.stringify(trim(resource, object)).length < maxChars
-    }
-    fc.assert(fc.property(fc.array(step, { minLength: 2, maxLength: 8 }), holds), { numRuns: 20 })
+    })
+    fc.assert(property, { numRuns: 20 })
   })
 
   test(`Trimmer marks nothing as truncated in an ordinary ${resource.kind}`, () => {

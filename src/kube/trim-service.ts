@@ -68,10 +68,13 @@ function trimLoadBalancer(loadBalancer: unknown, limiter: Limiter): unknown {
   return { ingress: limiter.list(ingress, 'status.loadBalancer.ingress', (entry) => limiter.record(entry, ['ip'])) }
 }
 
+function isOurs(condition: unknown): boolean {
+  return textAt(condition, 'type').startsWith('metallb.io/')
+}
+
 /** The conditions of other programs are kept, because the controller writes them back together with ours. */
 function trimConditions(conditions: unknown, limiter: Limiter): unknown {
   if (!Array.isArray(conditions)) return limiter.scalar(conditions)
-  const isOurs = (condition: unknown) => textAt(condition, 'type').startsWith('metallb.io/')
   const chosen = limiter.choose<unknown>('status.conditions', conditions, { measure: measureJson, isOurs })
   if (chosen.length < conditions.length) limiter.mark('status.conditions')
   return chosen.map((one) => (isRecord(one) ? shareValues(Object.entries(one), limiter) : one))

@@ -29,7 +29,10 @@ const metallb = (directory: string, ...args: readonly string[]) => [
   process.execPath,
   join(ROOT, 'src/main.ts'),
   ...args,
-  ...['--port=0', '--health-probe-port=0', '--namespace=a', '--pod-name=a'],
+  '--port=0',
+  '--health-probe-port=0',
+  '--namespace=a',
+  '--pod-name=a',
   `--kubeconfig=${kubeconfig}`,
   `--run-dir=${directory}`,
 ]
