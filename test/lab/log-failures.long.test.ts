@@ -49,7 +49,8 @@ const DAEMONS: Readonly<Record<string, (directory: string) => readonly string[]>
 const FAILURES = {
   ENOSPC: 'exec "$@" >/dev/full 2>&1',
   EPIPE: 'read -r _; exec "$@"',
-  EIO: 'exec "$@" >/proc/self/mem 2>&1',
+  // Nothing is mapped at address 0, so each write fails and changes nothing.
+  EIO: 'exec "$@" >/proc/$PPID/mem 2>&1',
   EBADF: 'exec "$@" 1</dev/zero 2</dev/zero',
   'closed descriptors': 'exec "$@" >&- 2>&-',
 }
