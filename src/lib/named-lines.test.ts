@@ -24,3 +24,11 @@ test('what a stranger writes is bounded, and has no terminal sequences', () => {
   const read = fromPages([`no colon\na: \u001b[2J${'x'.repeat(5000)}`, ...Array(MOST_PAGES - 1).fill(''), 'b: late'])
   assert.deepEqual([...read], [['a', ` [2J${'x'.repeat(996)}`]])
 })
+
+test('toPages leaves out names of the namespace that has most, wherever the others sort', () => {
+  const flood = Array.from({ length: 10_000 }, (_, at) => [`m/${'x'.repeat(58)}${at}`, 'why'] as const)
+  const pages = toPages([...flood, ['a/db', 'first'], ['z/db', 'last']])
+  const read = fromPages(pages)
+  assert.ok(pages.length <= MOST_PAGES && read.size > 6000)
+  assert.deepEqual([read.get('a/db'), read.get('z/db')], ['first', 'last'])
+})

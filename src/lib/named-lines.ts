@@ -4,18 +4,30 @@
  *
  *   default/web, shop/cart: SENTENCE       a line for each sentence
  */
+import { interleave } from './fair-share.ts'
 
 /** Kubernetes allows 32,768 characters in a message. */
 const LONGEST_PAGE = 32_000
 const LONGEST_SENTENCE = 1000
 /** A name has at most 127 characters, so a line always fits on a page. */
 const NAMES_IN_LINE = 200
-/** Enough for 10,000 Services of one speaker. What does not fit is left out. */
+/** Enough for 10,000 Services of one speaker. What does not fit is left out, from the namespaces that have most. */
 export const MOST_PAGES = 16
 
 /** The pages for these sentences by name. Equal input in any order gives equal pages. */
 export function toPages(sentences: Iterable<readonly [name: string, sentence: string]>): readonly string[] {
   const sorted = [...sentences].toSorted(([a], [b]) => (a < b ? -1 : 1))
+  let pages = formatPages(sorted)
+  if (pages.length <= MOST_PAGES) return pages
+  const fair = interleave(sorted, ([name]) => name)
+  while (pages.length > MOST_PAGES) {
+    fair.length = Math.floor((fair.length * MOST_PAGES) / pages.length)
+    pages = formatPages(fair)
+  }
+  return pages
+}
+
+function formatPages(sorted: readonly (readonly [name: string, sentence: string])[]): readonly string[] {
   const pages: string[] = []
   for (const [sentence, all] of Map.groupBy(sorted, ([, text]) => text)) {
     for (let at = 0; at < all.length; at += NAMES_IN_LINE) {
@@ -26,7 +38,7 @@ export function toPages(sentences: Iterable<readonly [name: string, sentence: st
       else pages.push(line)
     }
   }
-  return pages.slice(0, MOST_PAGES)
+  return pages
 }
 
 /** The sentences by name. The pages may come from anybody: what cannot be read is left out, and the rest is bounded. */

@@ -92,3 +92,13 @@ test('a key that is added during its pause and fails again has one retry, not tw
     assert.equal(timers.size, 1)
   }
 })
+
+test('WorkQueue serves namespaces round-robin, and an expedited key first', async () => {
+  const order: string[] = []
+  const { queue } = queueOf(async (key) => void order.push(key), 1)
+  for (const key of ['a/1', 'a/2', 'a/3', 'a/4', 'a/5', 'b/1', 'b/2']) queue.add(key)
+  queue.expedite('a/5')
+  queue.add('a/5')
+  await queue.idle()
+  assert.deepEqual(order, ['a/1', 'a/5', 'a/2', 'b/1', 'a/3', 'b/2', 'a/4'])
+})

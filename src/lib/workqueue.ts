@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * A queue of keys to work on. Each key has one worker at a time. A key that is added during its work is processed
- * again. After a Fault, a key is retried after a growing pause with jitter.
+ * again. After a Fault, a key is retried after a growing pause with jitter. Tenants are served round-robin (fair-share.ts), so
+ * the backlog of one namespace does not delay another. For that to hold, `work` must not loop while its key keeps changing.
  */
 import type { Clock, Timer } from './clock.ts'
+import { FairQueue, getTenant } from './fair-share.ts'
 import { Fault } from './fault.ts'
 import { supervise } from './supervise.ts'
 
@@ -25,8 +27,12 @@ export type WorkQueueOptions = Readonly<{
 
 export class WorkQueue {
   readonly #options: WorkQueueOptions
-  readonly #ready = new Set<string>()
+  readonly #ready = new FairQueue<string>()
+  /** Keys that go before all others. */
+  readonly #expedited = new Set<string>()
   readonly #busy = new Set<string>()
+  /** Busy keys that were added again, and whether they were expedited. */
+  readonly #requeued = new Map<string, boolean>()
   readonly #faults = new Map<string, number>()
   /** Until a key is tried again. There is one for each, also if the key is added meanwhile and fails again. */
   readonly #pauses = new Map<string, Timer>()
@@ -38,8 +44,20 @@ export class WorkQueue {
   }
 
   add(key: string): void {
-    this.#ready.add(key)
+    if (this.#busy.has(key)) this.#requeued.set(key, this.#requeued.get(key) ?? false)
+    else if (!this.#expedited.has(key)) this.#ready.add(getTenant(key), key)
     this.#fill()
+  }
+
+  /** Moves a queued key to the front, because the work of another tenant depends on it. Other keys are ignored. */
+  expedite(key: string): void {
+    if (this.#requeued.has(key)) this.#requeued.set(key, true)
+    else if (this.#ready.delete(getTenant(key), key)) this.#expedited.add(key)
+  }
+
+  /** Returns the number of queued keys that have the same tenant as this one. */
+  countQueued(key: string): number {
+    return this.#ready.count(getTenant(key))
   }
 
   /** Resolves when all keys added so far were processed without a fault. */
@@ -54,15 +72,14 @@ export class WorkQueue {
   }
 
   #isIdle(): boolean {
-    return this.#ready.size === 0 && this.#busy.size === 0 && this.#pauses.size === 0
+    return this.#ready.isEmpty && this.#expedited.size === 0 && this.#busy.size === 0 && this.#pauses.size === 0
   }
 
   #fill(): void {
-    if (this.#closed) return
-    for (const key of this.#ready) {
-      if (this.#busy.size >= this.#options.workers) return
-      if (this.#busy.has(key)) continue
-      this.#ready.delete(key)
+    while (!this.#closed && this.#busy.size < this.#options.workers) {
+      const [key = this.#ready.take()] = this.#expedited
+      if (key === undefined) return
+      this.#expedited.delete(key)
       this.#busy.add(key)
       supervise(`${this.#options.name} of ${key}`, this.#run(key))
     }
@@ -79,6 +96,9 @@ export class WorkQueue {
       this.#pause(key, thrown)
     }
     this.#busy.delete(key)
+    if (this.#requeued.get(key)) this.#expedited.add(key)
+    else if (this.#requeued.has(key)) this.#ready.add(getTenant(key), key)
+    this.#requeued.delete(key)
     this.#fill()
     if (this.#isIdle()) for (const resolve of this.#waiting.splice(0)) resolve()
   }

@@ -341,3 +341,15 @@ test('each look is at all that are silent, so those that fell silent one after t
   for (let passedMs = 0; passedMs < SILENCE_MS; passedMs += 2) await clock.pass(2)
   assert(clock.fired < 20, `${clock.fired} looks`)
 })
+
+test('AnnouncedConditions: many silent Services of one namespace do not make the reason of another one stale', async () => {
+  const { clock, conditions, answer, lead, take } = rig()
+  await lead()
+  for (let at = 0; at < 500; at++) conditions.service(`tenant/web-${at}`, HOLDS)
+  conditions.service('default/web', HOLDS)
+  for (const reason of ['noEndpoints', 'noSession'] as const) {
+    answer(reason)
+    for (let second = 0; second < REVIEW_MS / 1000 + 5; second++) await clock.pass(1000)
+    assert.ok(take().includes(`default/web False ${reason}`), reason)
+  }
+})

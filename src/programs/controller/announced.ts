@@ -6,6 +6,7 @@
  */
 import type { AnnouncedBy } from '../../advice/status-document.ts'
 import { type Clock, sleep, type Timer } from '../../lib/clock.ts'
+import { getTenant } from '../../lib/fair-share.ts'
 import type { Log } from '../../lib/log.ts'
 import { supervise } from '../../lib/supervise.ts'
 import { WorkQueue } from '../../lib/workqueue.ts'
@@ -220,10 +221,13 @@ export class AnnouncedConditions {
     const isStale = this.#isStale
     this.#isStale = false
     this.#timerAtMs = Number.POSITIVE_INFINITY
+    const namespaces = Map.groupBy(this.#silent.keys(), getTenant)
     for (const [key, silent] of this.#silent) {
       if ((isStale ? silent.fromMs : silent.askAtMs) <= nowMs) {
         const isStrict = this.#services.get(key)?.isStrict
-        silent.askAtMs = nowMs + (isStrict ? SILENCE_MS : Math.max(REVIEW_MS, this.#silent.size * REVIEW_EACH_MS))
+        // The interval of a namespace with few silent Services does not grow with those of another one.
+        const lookups = Math.min(this.#silent.size, (namespaces.get(getTenant(key))?.length ?? 0) * namespaces.size)
+        silent.askAtMs = nowMs + (isStrict ? SILENCE_MS : Math.max(REVIEW_MS, lookups * REVIEW_EACH_MS))
         this.#queue.add(key)
       }
       this.#wakeAt(silent.askAtMs)

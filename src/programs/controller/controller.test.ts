@@ -477,3 +477,27 @@ function warningOfDeleting(name: string, { view }: Readonly<{ view: Parameters<t
   )
   return old ? lossesBy({ old, fresh: null }, runningIn(view)).join() : ''
 }
+
+test('Controller: an address is released before it is written in another namespace, whatever backlog its holder has', async () => {
+  const flood = Array.from({ length: 100 }, (_, at) => service(`flood-${at}`))
+  const wanted = { 'metallb.io/loadBalancerIPs': '192.0.2.200' }
+  const { api, controller } = await rig(pool('a', '192.0.2.0/24'), service('old', wanted))
+  const gate = Promise.withResolvers<void>()
+  api.gate = gate.promise
+  const old = api.objects.get('Service/default/old') ?? assert.fail()
+  const steps = [
+    flood,
+    [{ ...old, spec: { type: 'ClusterIP', ports: [{ port: 80 }] } }],
+    [{ ...service('new'), metadata: meta('new', 'bank', wanted) }],
+  ]
+  for (const objects of steps) {
+    api.apply(...objects)
+    for (let turn = 0; turn < 50; turn++) await new Promise(setImmediate)
+  }
+  gate.resolve()
+  await controller.settled()
+  await controller.stop()
+  const order = api.statusWrites.map(({ object }) => object.name)
+  assert.ok(order.lastIndexOf('old') < order.indexOf('new'), order.join())
+  assert.ok(order.indexOf('new') < order.indexOf('flood-99'), order.join())
+})

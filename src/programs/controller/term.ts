@@ -289,7 +289,9 @@ export class Term {
     entry.writing = desired
     entry.base = base
     const write = writeOf(base, desired, new Date(this.#options.clock.wallMs()).toISOString())
-    this.#writer.status(write, (outcome) => this.#wrote({ key, base, desired, write }, outcome))
+    const released = [...entry.held.ips, ...(entry.before?.ips ?? [])].filter((ip) => !desired.ips.includes(ip))
+    const acquired = desired.ips.filter((ip) => !entry.held.ips.includes(ip))
+    this.#writer.status(write, (outcome) => this.#wrote({ key, base, desired, write }, outcome), { released, acquired })
   }
 
   #wrote({ key, base, desired, write }: Sent, outcome: WriteOutcome): void {

@@ -5,7 +5,7 @@ import { MemoryObjects } from '../../../test/sim/memory-objects.ts'
 import { systemClock } from '../../lib/clock.ts'
 import { createLog } from '../../lib/log.ts'
 import type { ObjectSink } from '../../lib/object.ts'
-import { Writer } from './writer.ts'
+import { MAX_EVENT_BACKLOG_PER_NAMESPACE, MAX_EVENTS_PER_OBJECT, Writer } from './writer.ts'
 
 const object = { kind: 'Service', namespace: 'default', name: 'web' }
 const write = (text: string) => ({ object, status: { text }, annotations: {} })
@@ -110,4 +110,50 @@ test('events that hang hold up no status', async () => {
   }
   await promise
   assert.deepEqual(written, [...names, 'last'])
+})
+
+const serviceIn = (namespace: string, name: string | number) => ({ kind: 'Service', namespace, name: `s${name}` })
+
+for (const type of ['status', 'event'] as const) {
+  test(`Writer: a namespace whose Services keep changing does not delay the ${type} of another one`, async () => {
+    const order: string[] = []
+    const add = (to: typeof object) => {
+      if (type === 'status') writer.status({ ...write(''), object: to })
+      else writer.event({ object: to, type: 'Normal', reason: 'Changed', message: `${order.length}` })
+    }
+    const send = async (to: typeof object) => {
+      await Promise.resolve()
+      order.push(to.namespace)
+      if (order.length === 50) add(serviceIn('bank', 0))
+      if (to.namespace === 'tenant' && order.length < 500) add(to)
+    }
+    const sink: ObjectSink = {
+      writeEvent: (event) => send(event.object),
+      writeStatus: (status) => send(status.object).then(() => ({ type: 'written' })),
+    }
+    const writer: Writer = new Writer(sink, createLog('none'), hurried)
+    for (let at = 0; at < 200; at++) add(serviceIn('tenant', at))
+    await writer.flushed()
+    const waited = order.indexOf('bank') - 50
+    assert.ok(waited >= 0 && waited <= 20, `${waited} writes went first`)
+  })
+}
+
+test('Writer bounds the pending events of an object and of a namespace, and keeps those of other namespaces', async () => {
+  const gate = Promise.withResolvers<void>()
+  const sent: string[] = []
+  const sink: ObjectSink = {
+    writeEvent: (event) => gate.promise.then(() => void sent.push(`${event.object.namespace} ${event.message}`)),
+    writeStatus: () => assert.fail(),
+  }
+  const writer = new Writer(sink, createLog('none'), hurried)
+  const add = (to: typeof object, message = '') => writer.event({ object: to, type: 'Normal', reason: 'R', message })
+  for (let at = 0; at < MAX_EVENT_BACKLOG_PER_NAMESPACE + 100; at++) add(serviceIn('tenant', at))
+  for (let at = 0; at < 100; at++) add(serviceIn('bank', 0), `${at}`)
+  await new Promise(setImmediate)
+  gate.resolve()
+  await writer.flushed()
+  const ofBank = sent.filter((line) => line.startsWith('bank'))
+  assert.deepEqual([ofBank.length, ofBank.at(-1)], [MAX_EVENTS_PER_OBJECT, 'bank 99'])
+  assert.ok(sent.length - ofBank.length < MAX_EVENT_BACKLOG_PER_NAMESPACE + 10)
 })

@@ -17,13 +17,21 @@ const WORKERS = 16
 const EVENT_WORKERS = 4
 /** Without an API server, all writes fail again and again: only one of them is logged in this time. */
 const SAY_AGAIN_MS = 60_000
+/** Pending events of one object, and objects of one namespace and kind whose events are queued. Further events are dropped. */
+export const MAX_EVENTS_PER_OBJECT = 25
+export const MAX_EVENT_BACKLOG_PER_NAMESPACE = 10_000
+
+/** The addresses that a status write removes from its Service, and those that it adds. */
+export type AddressChange = Readonly<{ released: readonly string[]; acquired: readonly string[] }>
 
 type OnOutcome = (outcome: WriteOutcome) => void
-type Pending = { status: StatusWrite | null; events: EventWrite[]; onOutcome: OnOutcome }
+type Pending = { status: StatusWrite | null; events: EventWrite[]; onOutcome: OnOutcome; released?: Set<string> }
 
 export class Writer {
   readonly #sink: ObjectSink
   readonly #pending = new Map<string, Pending>()
+  /** By address: the objects whose pending status releases it. */
+  readonly #releasing = new Map<string, Set<string>>()
   readonly #queue: WorkQueue
   readonly #events: WorkQueue
   #closed = false
@@ -51,11 +59,23 @@ export class Writer {
     this.#events = queue('event write', EVENT_WORKERS, (key) => this.#tell(key))
   }
 
-  /** Replaces the pending status of this object. `onOutcome` is called only if this write was sent. */
-  status(write: StatusWrite, onOutcome: OnOutcome = () => {}): void {
+  /**
+   * Replaces the pending status of this object. `onOutcome` is called only if this write was sent. Namespaces are served
+   * round-robin, so the write that releases an acquired address is expedited: otherwise two Services would show the address
+   * until the backlog of the previous holder's namespace is written.
+   */
+  status(write: StatusWrite, onOutcome: OnOutcome = () => {}, addresses?: AddressChange): void {
+    const key = keyOfRef(write.object)
+    for (const address of addresses?.acquired ?? []) {
+      for (const holder of this.#releasing.get(address) ?? []) if (holder !== key) this.#queue.expedite(holder)
+    }
     this.#add(write.object, (pending) => {
       pending.status = write
       pending.onOutcome = onOutcome
+      for (const address of addresses?.released ?? []) {
+        pending.released = (pending.released ?? new Set<string>()).add(address)
+        this.#releasing.set(address, (this.#releasing.get(address) ?? new Set<string>()).add(key))
+      }
     })
   }
 
@@ -63,12 +83,17 @@ export class Writer {
   event(event: EventWrite): void {
     const says = ({ reason, message, uid }: EventWrite) =>
       reason === event.reason && message === event.message && uid === event.uid
-    this.#add(event.object, ({ events }) => events.some(says) || events.push(event))
+    this.#add(event.object, ({ events }) => {
+      // The first event may be in flight, and the latest one describes the current state, so the second one is dropped.
+      if (!events.some(says) && events.push(event) > MAX_EVENTS_PER_OBJECT) events.splice(1, 1)
+    })
   }
 
   /** Drops the pending writes of an object that is gone. */
   forget(object: ObjectRef): void {
-    this.#pending.delete(keyOfRef(object))
+    const key = keyOfRef(object)
+    this.#clearReleased(key)
+    this.#pending.delete(key)
   }
 
   /** Resolves when everything handed in so far is written. */
@@ -84,6 +109,7 @@ export class Writer {
       pending.events.length = 0
     }
     this.#pending.clear()
+    this.#releasing.clear()
   }
 
   /** Drops what is not sent yet, and takes nothing more. */
@@ -103,32 +129,45 @@ export class Writer {
     this.#queue.add(key)
   }
 
+  /** Writes one status. If it was replaced meanwhile, its key is queued again, behind those of other namespaces. */
   async #write(key: string): Promise<void> {
     const pending = this.#pending.get(key)
     if (!pending) return
-    while (pending.status && !this.#closed) {
-      const { status, onOutcome } = pending
+    const { status, onOutcome } = pending
+    if (status) {
       const outcome = await this.#sink.writeStatus(status)
       if (pending.status === status) pending.status = null
       onOutcome(outcome)
     }
-    if (pending.events.length > 0) this.#events.add(key)
-    else this.#finish(key, pending)
+    if (pending.status || this.#pending.get(key) !== pending) return
+    this.#clearReleased(key)
+    if (this.#events.countQueued(key) >= MAX_EVENT_BACKLOG_PER_NAMESPACE) pending.events.length = 0
+    this.#queueEvents(key, pending)
   }
 
-  /** Writes the events of an object whose status is written. */
+  /** Writes one event of an object whose status is written. */
   async #tell(key: string): Promise<void> {
     const pending = this.#pending.get(key)
-    if (!pending) return
-    for (let event = pending.events[0]; event && !pending.status && !this.#closed; event = pending.events[0]) {
-      await this.#sink.writeEvent(event)
-      pending.events.shift()
-    }
-    this.#finish(key, pending)
+    const event = pending?.events[0]
+    if (!pending || !event || pending.status) return
+    await this.#sink.writeEvent(event)
+    if (pending.events[0] === event) pending.events.shift()
+    this.#queueEvents(key, pending)
   }
 
-  #finish(key: string, pending: Pending): void {
-    const isDone = !pending.status && pending.events.length === 0
-    if (isDone && this.#pending.get(key) === pending) this.#pending.delete(key)
+  #clearReleased(key: string): void {
+    const released = this.#pending.get(key)?.released
+    for (const address of released ?? []) {
+      const holders = this.#releasing.get(address)
+      if (holders?.delete(key) && holders.size === 0) this.#releasing.delete(address)
+    }
+    released?.clear()
+  }
+
+  /** Queues the remaining events of an object, or forgets the object if everything is written. */
+  #queueEvents(key: string, pending: Pending): void {
+    if (pending.status || this.#pending.get(key) !== pending) return
+    if (pending.events.length > 0) this.#events.add(key)
+    else this.#pending.delete(key)
   }
 }

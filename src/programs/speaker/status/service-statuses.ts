@@ -39,6 +39,8 @@ export type ServiceStatusesOptions<Answer> = Readonly<{
 }>
 
 const WORKERS = 8
+/** Enough to create an object and write its status. A Service that keeps changing must not occupy a worker for ever. */
+const MAX_STEPS_PER_TURN = 2
 /** The same fault of many Services is logged once in this time. */
 const SAY_AGAIN_MS = 60_000
 /** Services that this node took over within this time are looked up together. */
@@ -156,8 +158,8 @@ export class ServiceStatuses<Answer> {
 
   async #work(service: string): Promise<void> {
     const { form, log, pace } = this.#options
-    for (;;) {
-      if (!this.#next(service)) break
+    for (let steps = 0; this.#next(service); steps++) {
+      if (steps === MAX_STEPS_PER_TURN) return this.#queue.add(service)
       await pace.turn()
       const step = this.#next(service) // the right step may have changed during the wait
       if (!step) break

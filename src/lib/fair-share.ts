@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Shares queues and budgets between tenants, so that one namespace or remote cluster cannot starve another.
+ * docs/dev/threats.md lists the resources that use this file, and their limits.
+ */
+
+/**
+ * Returns the tenant of a key, which is everything before its last slash: `shop` for `shop/web`, and `Service/shop` for
+ * `Service/shop/web`. Objects of our own kinds and namespace are thus tenants of their own. Keys without a slash share the tenant ''.
+ */
+export function getTenant(key: string): string {
+  return key.slice(0, Math.max(0, key.lastIndexOf('/')))
+}
+
+/**
+ * A queue without duplicates that serves its tenants round-robin, and the items of one tenant first in, first out. The first
+ * item of a tenant waits for at most one item of each other tenant, however many those have queued.
+ */
+export class FairQueue<Item> {
+  /** In the order in which they are served. No set is empty. */
+  readonly #tenants = new Map<string, Set<Item>>()
+
+  get isEmpty(): boolean {
+    return this.#tenants.size === 0
+  }
+
+  /** Returns the number of queued items of the tenant. */
+  count(tenant: string): number {
+    return this.#tenants.get(tenant)?.size ?? 0
+  }
+
+  /** An item that is already queued keeps its position. */
+  add(tenant: string, item: Item): void {
+    this.#tenants.set(tenant, (this.#tenants.get(tenant) ?? new Set<Item>()).add(item))
+  }
+
+  /** Returns whether the item was queued. */
+  delete(tenant: string, item: Item): boolean {
+    const items = this.#tenants.get(tenant)
+    const wasQueued = items?.delete(item) ?? false
+    if (items?.size === 0) this.#tenants.delete(tenant)
+    return wasQueued
+  }
+
+  /** Removes and returns the next item of the first tenant that `mayRun`; undefined if there is none. */
+  take(mayRun?: (tenant: string) => boolean): Item | undefined {
+    for (const [tenant, items] of this.#tenants) {
+      if (mayRun?.(tenant) === false) continue
+      for (const item of items) {
+        items.delete(item)
+        this.#tenants.delete(tenant)
+        if (items.size > 0) this.#tenants.set(tenant, items)
+        return item
+      }
+    }
+    return undefined
+  }
+}
+
+/** Returns the items in the order of a FairQueue, so that any prefix of the result is a fair share for each tenant. */
+export function interleave<Item>(items: Iterable<Item>, getKey: (item: Item) => string): Item[] {
+  const queue = new FairQueue<Item>()
+  for (const item of items) queue.add(getTenant(getKey(item)), item)
+  const ordered: Item[] = []
+  for (let item = queue.take(); item !== undefined; item = queue.take()) ordered.push(item)
+  return ordered
+}
+
+/** Counts how much of a resource each tenant uses, against the same limit for all of them. */
+export class TenantQuota {
+  readonly #limit: number
+  readonly #used = new Map<string, number>()
+
+  constructor(limit: number) {
+    this.#limit = limit
+  }
+
+  /** Whether the tenant stays within its limit if it uses `amount` more. */
+  allows(tenant: string, amount = 1): boolean {
+    return (this.#used.get(tenant) ?? 0) + amount <= this.#limit
+  }
+
+  /** Records usage, also beyond the limit. A negative `amount` releases it. */
+  charge(tenant: string, amount = 1): void {
+    const used = (this.#used.get(tenant) ?? 0) + amount
+    if (used > 0) this.#used.set(tenant, used)
+    else this.#used.delete(tenant)
+  }
+
+  /** Releases the usage of all tenants. */
+  reset(): void {
+    this.#used.clear()
+  }
+}
