@@ -3212,6 +3212,44 @@ spec:
       message: metallb-ts never does this, so somebody else may have the token of this account (SECURITY.md)
       reason: Forbidden
 ---
+# Source: metallb/templates/service-annotations.yaml
+# Speakers and controllers act on the annotations that the fleet controller writes to Services, so tenants must not set them.
+# Anybody may keep or remove them. Administrators and backup tools may set them, because they have the right that is checked here.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: metallb-system-service-annotations
+  labels:
+    app: metallb
+    app.kubernetes.io/name: metallb
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - apiGroups: ['']
+        apiVersions: ['*']
+        operations: [CREATE, UPDATE]
+        resources: [services, services/status]
+        scope: '*'
+  matchConditions:
+    - name: sets-annotation
+      expression: >-
+        has(object.metadata.annotations) &&
+        ['fleet.metallb.io/address', 'fleet.metallb.io/rank', 'fleet.metallb.io/permits'].exists(key,
+        key in object.metadata.annotations && (oldObject == null || !has(oldObject.metadata.annotations) ||
+        !(key in oldObject.metadata.annotations) || oldObject.metadata.annotations[key] != object.metadata.annotations[key]))
+  validations:
+    - expression: >-
+        authorizer.group('fleet.metallb.io').resource('globalservices').subresource('status')
+        .namespace(request.namespace).check('patch').allowed()
+      message: >-
+        only the fleet controller sets the annotations fleet.metallb.io/address, fleet.metallb.io/rank and
+        fleet.metallb.io/permits; remove them from the manifest of this Service
+      reason: Forbidden
+---
 # Source: metallb/templates/guard.yaml
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
@@ -3222,4 +3260,16 @@ metadata:
     app.kubernetes.io/name: metallb
 spec:
   policyName: metallb-system-guard
+  validationActions: [Deny]
+---
+# Source: metallb/templates/service-annotations.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: metallb-system-service-annotations
+  labels:
+    app: metallb
+    app.kubernetes.io/name: metallb
+spec:
+  policyName: metallb-system-service-annotations
   validationActions: [Deny]

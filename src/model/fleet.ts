@@ -41,6 +41,13 @@ export function needsPermit({ annotations }: Pick<AnnouncedService, 'annotations
   return annotations[FLEET_PERMITS] !== undefined
 }
 
+/** Returns the annotation that names the issuer of a Service's permits; undefined if it has none, or no address to announce. */
+export function getPermitIssuer(
+  service: Pick<AnnouncedService, 'annotations' | 'ingress'> | undefined,
+): string | undefined {
+  return service?.ingress.some(({ ip }) => ip !== '') ? service.annotations[FLEET_PERMITS] : undefined
+}
+
 /** Whether these annotations of a GlobalService tell the cluster `self` to give its traffic to others. */
 export function isDrainedBy(annotations: AnnouncedService['annotations'], self: string): boolean {
   return annotations[DRAIN] === 'true' || (annotations[SWITCHED_TO] || self) !== self

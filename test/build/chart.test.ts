@@ -134,7 +134,7 @@ test('another version of the chart, of our image and of the values of the fleet 
 test('Kubernetes before 1.30 gets no ValidatingAdmissionPolicy, which it does not know', () => {
   for (const [version, count] of [
     ['1.29.0', 0],
-    ['1.30.0', 1],
+    ['1.30.0', 2],
   ] as const) {
     const text = render('', '--kube-version', version)
     assert.equal(text.match(/^kind: ValidatingAdmissionPolicy$/gm)?.length ?? 0, count, version)

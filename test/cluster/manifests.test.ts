@@ -12,6 +12,7 @@ import { CRDS } from '../../lab/cluster/apply.ts'
 import { serviceAccount } from '../../lab/cluster/credentials.ts'
 import { fieldAt } from '../../lab/cluster/field.ts'
 import { render } from '../../tools/chart.ts'
+import { TENANT, testForgedAnnotations } from './forged-annotations.ts'
 import { testStolenTokens } from './stolen-tokens.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
@@ -20,7 +21,7 @@ const RENDERED = join(FOLDER, 'metallb-native.yaml')
 let server: ApiServer
 
 before(async () => {
-  const users = ['controller', 'fleet'].map((name) => serviceAccount(name))
+  const users = [serviceAccount('controller'), serviceAccount('fleet'), TENANT]
   // With the admission that gives tokens to Pods.
   server = await startApiServer({ users, flags: { 'disable-admission-plugins': '' } })
 })
@@ -102,6 +103,7 @@ test('PowerDNS and HAProxy, which strangers talk to, have no token and no key of
 })
 
 testStolenTokens(() => server)
+testForgedAnnotations(() => server)
 
 test('every Pod has the seccomp profile of its runtime', () => {
   const workloads = [...objectsOf(readFileSync(RENDERED, 'utf8'))].filter(([, object]) =>

@@ -5,7 +5,10 @@ import { test } from 'node:test'
 import { SimClock } from '../../../test/sim/clock.ts'
 import { issuerText, parseIssuer, permitAnswer, serviceAskedFor } from '../../fleet/permit.ts'
 import { SURE_MS } from '../../fleet/quorum.ts'
-import { Permits } from './permits.ts'
+import { getTenant } from '../../lib/fair-share.ts'
+import { createLog } from '../../lib/log.ts'
+import { FLEET_PERMITS, getPermitIssuer } from '../../model/fleet.ts'
+import { MAX_ISSUERS_PER_NAMESPACE, MAX_REQUESTS_PER_NAMESPACE, Permits } from './permits.ts'
 
 const SHOP = 'default/shop'
 const [OURS, OTHER] = [generateKeyPairSync('ed25519'), generateKeyPairSync('ed25519')]
@@ -89,4 +92,57 @@ test('an annotation that names nobody causes no question, and a Service without 
   permits.follow(SHOP, undefined)
   await clock.advance(1000)
   assert.deepEqual([scene.questions.length, clock.waiting], [1, 0])
+})
+
+test('getPermitIssuer ignores the annotation of a Service without an address', () => {
+  const annotations = { [FLEET_PERMITS]: 'x' }
+  const issuers = [[], [{ ip: '' }], [{ ip: '192.0.2.1' }]].map((ingress) => getPermitIssuer({ annotations, ingress }))
+  assert.deepEqual(issuers, [undefined, undefined, 'x'])
+})
+
+for (const [namespaces, addresses] of [
+  [1, 1],
+  [1, 200],
+  [3, 7],
+  [150, 1],
+] as const) {
+  test(`Permits: forged annotations in ${namespaces} namespaces that name ${addresses} addresses stay within the limits`, async () => {
+    const clock = new SimClock()
+    const sent: Readonly<{ service: string; to: bigint }>[] = []
+    const permits: Permits = new Permits({
+      send(question, { bits }) {
+        const service = serviceAskedFor(question) ?? ''
+        // The issuer's receive buffer takes only the first ten requests of a burst.
+        if (sent.push({ service, to: bits }) > 10 || service !== SHOP) return
+        queueMicrotask(() => permits.take(permitAnswer(question, 3000, OURS.privateKey)))
+      },
+      clock,
+      bootMs: () => clock.monotonicMs(),
+      log: createLog('none'),
+    })
+    const forge = (shift: number) => {
+      for (let at = 0; at < 300; at++) {
+        permits.follow(`t${at % namespaces}/s${at}`, `10.0.0.${1 + ((at + shift) % addresses)} ${'A'.repeat(43)}`)
+      }
+    }
+    permits.follow(SHOP, textOf(OURS))
+    await clock.advance(0)
+    for (let second = 0; second < 6; second++) {
+      forge(second)
+      for (const requests of Map.groupBy(sent.splice(0), ({ service }) => getTenant(service)).values()) {
+        assert.ok(requests.length <= MAX_REQUESTS_PER_NAMESPACE)
+        assert.ok(new Set(requests.map(({ to }) => to)).size <= MAX_ISSUERS_PER_NAMESPACE)
+      }
+      await clock.advance(1000)
+      assert.equal(permits.has(SHOP), true)
+    }
+  })
+}
+
+test('Permits: stale annotations in its own namespace do not keep a Service from being asked for', async () => {
+  const { clock, scene, permits } = open()
+  for (let at = 0; at < 20; at++) permits.follow(`default/stale-${at}`, `10.0.1.${at} ${'A'.repeat(43)}`)
+  permits.follow('default/new', textOf(OTHER).replace('10.0.0.1', '10.0.2.1'))
+  await clock.advance(6000)
+  assert.ok(scene.questions.map(serviceAskedFor).includes('default/new'))
 })

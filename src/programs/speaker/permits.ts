@@ -2,31 +2,52 @@
 /**
  * Which Services of strict GlobalServices this node may announce now. The speaker asks the fleet controller once a second
  * (fleet/permit.ts), and a permit ends by the speaker's own clock. So a cluster stops although nobody can tell it to.
+ *
+ * The issuer is named by an annotation, which a tenant can forge where no admission policy prevents it. So each namespace has
+ * a limit of requests and of issuers, and each issuer has its own socket.
  */
 import { randomBytes } from 'node:crypto'
-import { createSocket, type Socket } from 'node:dgram'
 import { type Issuer, NONCE_BYTES, PERMIT_PORT, parseIssuer, permitQuestion, permittedMs } from '../../fleet/permit.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
-import { type Family, formatIp, type Ip } from '../../lib/ip.ts'
+import { getTenant, interleave, TenantQuota } from '../../lib/fair-share.ts'
+import { formatIp, type Ip } from '../../lib/ip.ts'
 import type { Log } from '../../lib/log.ts'
+import { PermitSockets } from './permit-sockets.ts'
 
 /** Sends a question to the fleet controller at `to`. Its answers go to `Permits.take`. */
 type Send = (question: Buffer, to: Ip) => void
 
 type PermitsOptions = Readonly<{
   send: Send
+  /** Called once a second. Returns the number of sockets that are still open. */
+  closeIdle?(): number
   clock: Clock
   /** Milliseconds on a clock that also runs while the machine sleeps. */
   bootMs(): number
   log: Log
 }>
 
-type Permit = { text: string; issuer: Issuer | null; untilMs: number; isValid: boolean }
+type Permit = {
+  text: string
+  issuer: Issuer | null
+  untilMs: number
+  isValid: boolean
+  /** When the last request was sent, and when the last one was sent that got a signed answer. */
+  askedMs: number
+  answeredMs: number
+}
 type Question = Readonly<{ service: string; question: Buffer; issuer: Issuer; sentMs: number }>
 
 const ASK_MS = 1000
 /** A later answer does not count. */
 const PATIENCE_MS = 3000
+/** Per namespace and second. The fleet controller accepts fewer strict GlobalServices than this from one namespace. */
+export const MAX_REQUESTS_PER_NAMESPACE = 64
+/** Distinct addresses per namespace and second. A cluster has one issuer, and two while its leader changes. */
+export const MAX_ISSUERS_PER_NAMESPACE = 4
+/** A Service that got a signed answer within this time is asked for before the others. It outlasts a change of the leader. */
+const PRIORITY_MS = 60_000
+const NEVER_MS = Number.MIN_SAFE_INTEGER
 
 export class Permits {
   readonly #options: PermitsOptions
@@ -34,6 +55,9 @@ export class Permits {
   readonly #permits = new Map<string, Permit>()
   /** By nonce. */
   readonly #open = new Map<string, Question>()
+  /** The requests since the last tick, and by namespace the addresses to which they went. */
+  readonly #requests = new TenantQuota(MAX_REQUESTS_PER_NAMESPACE)
+  readonly #issuers = new Map<string, Set<string>>()
   #timer: Timer | null = null
   #listener: (service: string) => void = () => {}
 
@@ -57,7 +81,8 @@ export class Permits {
     const known = this.#permits.get(service)
     if (known?.text === text) return
     // What the former leader of the fleet controllers has permitted stays valid.
-    const permit = { untilMs: Number.NEGATIVE_INFINITY, isValid: false, ...known, text, issuer: parseIssuer(text) }
+    const before = known ?? { untilMs: NEVER_MS, isValid: false, askedMs: NEVER_MS, answeredMs: NEVER_MS }
+    const permit = { ...before, text, issuer: parseIssuer(text) }
     this.#permits.set(service, permit)
     this.#ask(service, permit)
     this.#timer ??= this.#options.clock.after(ASK_MS, () => this.#tick())
@@ -72,6 +97,7 @@ export class Permits {
     this.#open.delete(nonce) // each question costs one signature at most
     const ms = permittedMs(asked.question, answer, asked.issuer.key)
     if (ms === null) return
+    permit.answeredMs = asked.sentMs
     permit.untilMs = Math.max(permit.untilMs, asked.sentMs + ms)
     this.#judge(asked.service, permit)
   }
@@ -81,20 +107,42 @@ export class Permits {
   }
 
   #tick(): void {
-    const { clock, bootMs } = this.#options
-    this.#timer = this.#permits.size > 0 ? clock.after(ASK_MS, () => this.#tick()) : null
-    for (const [nonce, { sentMs }] of this.#open) if (bootMs() - sentMs > PATIENCE_MS) this.#open.delete(nonce)
-    for (const [service, permit] of this.#permits) {
-      this.#judge(service, permit)
-      this.#ask(service, permit)
+    const { clock, bootMs, closeIdle } = this.#options
+    const openSockets = closeIdle?.() ?? 0
+    this.#timer = this.#permits.size + openSockets > 0 ? clock.after(ASK_MS, () => this.#tick()) : null
+    const nowMs = bootMs()
+    for (const [nonce, { sentMs }] of this.#open) if (nowMs - sentMs > PATIENCE_MS) this.#open.delete(nonce)
+    this.#requests.reset()
+    this.#issuers.clear()
+    for (const [service, permit] of this.#permits) this.#judge(service, permit)
+    // Requests at the end of a burst are the first to be dropped, so those that the issuer is known to answer go first.
+    const longestWaiting = [...this.#permits].toSorted(([, a], [, b]) => a.askedMs - b.askedMs)
+    const { answered = [], unanswered = [] } = Object.groupBy(longestWaiting, ([, { answeredMs }]) =>
+      nowMs - answeredMs < PRIORITY_MS ? 'answered' : 'unanswered',
+    )
+    for (const group of [answered, unanswered]) {
+      for (const [service, permit] of interleave(group, ([key]) => key)) this.#ask(service, permit)
     }
   }
 
-  #ask(service: string, { issuer }: Permit): void {
-    if (!issuer) return
+  /** Charges one request to the namespace. Returns false if that exceeds one of its limits. */
+  #admit(namespace: string, { ip }: Issuer): boolean {
+    if (!this.#requests.allows(namespace)) return false
+    const address = formatIp(ip)
+    const issuers = this.#issuers.get(namespace) ?? new Set<string>()
+    if (!issuers.has(address) && issuers.size >= MAX_ISSUERS_PER_NAMESPACE) return false
+    this.#issuers.set(namespace, issuers.add(address))
+    this.#requests.charge(namespace)
+    return true
+  }
+
+  #ask(service: string, permit: Permit): void {
+    const { issuer } = permit
+    if (!issuer || !this.#admit(getTenant(service), issuer)) return
+    permit.askedMs = this.#options.bootMs()
     const nonce = randomBytes(NONCE_BYTES)
     const question = permitQuestion(service, nonce)
-    this.#open.set(nonce.toString('hex'), { service, question, issuer, sentMs: this.#options.bootMs() })
+    this.#open.set(nonce.toString('hex'), { service, question, issuer, sentMs: permit.askedMs })
     this.#options.send(question, issuer.ip)
   }
 
@@ -109,18 +157,12 @@ export class Permits {
 }
 
 /** Permits that ask by UDP. A socket is opened for the first question, and does not keep the process alive. */
-export function openPermits(options: Omit<PermitsOptions, 'send'>): Permits {
-  const sockets = new Map<Family, Socket>()
-  const send: Send = (question, to) => {
-    const socket = sockets.get(to.family) ?? open(to.family)
-    socket.send(question, PERMIT_PORT, formatIp(to), () => {}) // a lost question is asked again
-  }
-  const open = (family: Family) => {
-    const socket = createSocket(family === 'ipv6' ? 'udp6' : 'udp4', (answer) => permits.take(answer)).unref()
-    socket.on('error', ({ message }) => options.log.warn('permits cannot be asked for', { error: message }))
-    sockets.set(family, socket)
-    return socket
-  }
-  const permits = new Permits({ ...options, send })
+export function openPermits(options: Omit<PermitsOptions, 'send' | 'closeIdle'>): Permits {
+  const sockets = new PermitSockets({ ...options, port: PERMIT_PORT, onAnswer: (answer) => permits.take(answer) })
+  const permits: Permits = new Permits({
+    ...options,
+    send: (question, to) => sockets.send(question, to),
+    closeIdle: () => sockets.closeIdle(),
+  })
   return permits
 }

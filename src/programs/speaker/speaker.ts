@@ -16,7 +16,7 @@ import type { ObjectEvent, ObjectSource } from '../../lib/object.ts'
 import type { ObjectRef, Problem } from '../../lib/problem.ts'
 import { supervise } from '../../lib/supervise.ts'
 import { EXCLUDE_LABEL_CODES } from '../../model/codes.ts'
-import { FLEET_PERMITS } from '../../model/fleet.ts'
+import { getPermitIssuer } from '../../model/fleet.ts'
 import type { Model } from '../../model/model.ts'
 import { ignoresExcludeLabel } from '../../model/node.ts'
 import { list } from '../../model/wording.ts'
@@ -362,7 +362,7 @@ export class Speaker {
     const { membership, routing, finder } = this.#options
     const responder = membership?.claims ?? this.#options.responder
     const known = this.#catalog.get(key)
-    this.#options.permits?.follow(key, known?.service.annotations[FLEET_PERMITS])
+    this.#options.permits?.follow(key, getPermitIssuer(known?.service))
     this.#footing.forget(key)
     if (!known) {
       responder.set(key, [])

@@ -860,6 +860,64 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: metallb-0.1.0
 ---
+# Source: metallb/templates/service-annotations.yaml
+# Speakers and controllers act on the annotations that the fleet controller writes to Services, so tenants must not set them.
+# Anybody may keep or remove them. Administrators and backup tools may set them, because they have the right that is checked here.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: metallb-service-annotations
+  labels:
+    app: metallb
+    app.kubernetes.io/name: metallb
+    app.kubernetes.io/instance: metallb
+    app.kubernetes.io/version: v0.1.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: metallb-0.1.0
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - apiGroups: ['']
+        apiVersions: ['*']
+        operations: [CREATE, UPDATE]
+        resources: [services, services/status]
+        scope: '*'
+  matchConditions:
+    - name: sets-annotation
+      expression: >-
+        has(object.metadata.annotations) &&
+        ['fleet.metallb.io/address', 'fleet.metallb.io/rank', 'fleet.metallb.io/permits'].exists(key,
+        key in object.metadata.annotations && (oldObject == null || !has(oldObject.metadata.annotations) ||
+        !(key in oldObject.metadata.annotations) || oldObject.metadata.annotations[key] != object.metadata.annotations[key]))
+  validations:
+    - expression: >-
+        authorizer.group('fleet.metallb.io').resource('globalservices').subresource('status')
+        .namespace(request.namespace).check('patch').allowed()
+      message: >-
+        only the fleet controller sets the annotations fleet.metallb.io/address, fleet.metallb.io/rank and
+        fleet.metallb.io/permits; remove them from the manifest of this Service
+      reason: Forbidden
+---
+# Source: metallb/templates/service-annotations.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: metallb-service-annotations
+  labels:
+    app: metallb
+    app.kubernetes.io/name: metallb
+    app.kubernetes.io/instance: metallb
+    app.kubernetes.io/version: v0.1.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: metallb-0.1.0
+spec:
+  policyName: metallb-service-annotations
+  validationActions: [Deny]
+---
 # Source: metallb/templates/speaker.yaml
 # Announces the addresses of Services. Runs on every node.
 apiVersion: apps/v1

@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * One connected UDP socket for each issuer of permits. Datagrams that wait for ARP or NDP fill the send buffer of their socket, so
+ * with a shared socket an unreachable issuer would delay the requests to all others. The kernel also drops datagrams from other
+ * senders, so that an issuer cannot flood the receive buffer of another one.
+ */
+import { createSocket, type Socket } from 'node:dgram'
+import type { Clock } from '../../lib/clock.ts'
+import { formatIp, type Ip } from '../../lib/ip.ts'
+import type { Log } from '../../lib/log.ts'
+
+/** A socket is closed if it has sent nothing, or received nothing, for this time. Its successor picks its source address anew. */
+const IDLE_MS = 5000
+
+export type PermitSocketsOptions = Readonly<{ port: number; clock: Clock; log: Log; onAnswer(answer: Buffer): void }>
+
+/** `pending` has the requests that wait for the socket to connect, and is null afterwards. */
+type Connection = { readonly socket: Socket; pending: Buffer[] | null; sentMs: number; receivedMs: number }
+
+export class PermitSockets {
+  readonly #options: PermitSocketsOptions
+  /** By the address of the issuer. */
+  readonly #connections = new Map<string, Connection>()
+
+  constructor(options: PermitSocketsOptions) {
+    this.#options = options
+  }
+
+  /** Sends a request, which may be lost. The sockets do not keep the process alive. */
+  send(request: Buffer, to: Ip): void {
+    const address = formatIp(to)
+    const connection = this.#connections.get(address) ?? this.#connect(to)
+    connection.sentMs = this.#options.clock.monotonicMs()
+    if (connection.pending) connection.pending.push(request)
+    else connection.socket.send(request, (error) => error && this.#close(address, connection))
+  }
+
+  /** Closes the idle sockets, which also discards their unsent requests. Returns the number of sockets that stay open. */
+  closeIdle(): number {
+    const nowMs = this.#options.clock.monotonicMs()
+    for (const [address, connection] of this.#connections) {
+      if (nowMs - Math.min(connection.sentMs, connection.receivedMs) > IDLE_MS) this.#close(address, connection)
+    }
+    return this.#connections.size
+  }
+
+  #connect(to: Ip): Connection {
+    const { port, clock, log, onAnswer } = this.#options
+    const address = formatIp(to)
+    const socket = createSocket(to.family === 'ipv6' ? 'udp6' : 'udp4').unref()
+    const connection: Connection = { socket, pending: [], sentMs: 0, receivedMs: clock.monotonicMs() }
+    this.#connections.set(address, connection)
+    socket.on('message', (answer) => {
+      connection.receivedMs = clock.monotonicMs()
+      onAnswer(answer)
+    })
+    // Errors are common while a fleet controller restarts, and tenants can provoke them. A permit that expires is logged.
+    socket.on('error', ({ message }) => {
+      log.debug?.(`permits cannot be requested from ${address}`, { error: message })
+      this.#close(address, connection)
+    })
+    socket.on('connect', () => {
+      const requests = connection.pending ?? []
+      connection.pending = null
+      for (const request of requests) this.send(request, to)
+    })
+    socket.connect(port, address)
+    return connection
+  }
+
+  #close(address: string, connection: Connection): void {
+    if (this.#connections.get(address) !== connection) return
+    this.#connections.delete(address)
+    connection.socket.close()
+  }
+}

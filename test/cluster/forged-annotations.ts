@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The admission policy that keeps tenants from setting the annotations of the fleet controller. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { ApiServer } from '../../lab/cluster/api-server.ts'
+import { serviceAccount } from '../../lab/cluster/credentials.ts'
+import { fieldAt } from '../../lab/cluster/field.ts'
+import { service } from '../../lab/cluster/objects.ts'
+import { until } from '../../lab/wait.ts'
+import { FLEET_ANNOTATIONS } from '../../src/model/fleet.ts'
+
+/** May change Services and their status in the namespace `default`. */
+export const TENANT = serviceAccount('tenant', 'default')
+const SERVICES = '/api/v1/namespaces/default/services'
+const RBAC = 'rbac.authorization.k8s.io'
+
+/** Tests on a cluster that has the manifests, also those of the fleet controller, and the user TENANT. */
+export function testForgedAnnotations(server: () => ApiServer): void {
+  const annotate = (user: string, path: string, annotations: object) => {
+    const request = { body: { metadata: { annotations } }, type: 'application/merge-patch+json' } as const
+    return server().clientFor(user).send('PATCH', `${SERVICES}/${path}`, request)
+  }
+  const assertDenied = ({ status, body }: Readonly<{ status: number; body: unknown }>) => {
+    assert.equal(status, 403)
+    assert.match(String(fieldAt(body, 'message')), /only the fleet controller sets the annotations/)
+  }
+
+  test('a tenant may create and annotate ordinary Services', async () => {
+    const common = { apiVersion: `${RBAC}/v1`, metadata: { name: 'tenant', namespace: 'default' } }
+    const rules = [{ apiGroups: [''], resources: ['services', 'services/status'], verbs: ['*'] }]
+    await server().client.create({ ...common, kind: 'Role', rules })
+    const roleRef = { apiGroup: RBAC, kind: 'Role', name: 'tenant' }
+    const subjects = [{ apiGroup: RBAC, kind: 'User', name: TENANT.name }]
+    await server().client.create({ ...common, kind: 'RoleBinding', roleRef, subjects })
+    const create = () =>
+      server()
+        .clientFor(TENANT.name)
+        .send('POST', SERVICES, { body: service('own') })
+    await until(
+      async () => (await create()).status === 201 || undefined,
+      () => 'the tenant cannot create a Service',
+      20_000,
+    )
+    assert.equal((await annotate(TENANT.name, 'own', { 'metallb.io/ip-allocated-from-pool': 'x' })).status, 200)
+  })
+
+  for (const key of FLEET_ANNOTATIONS) {
+    test(`a tenant may keep and remove ${key}, but neither set nor change it`, async () => {
+      const body = service('forged', {}, { annotations: { [key]: '1' } })
+      assertDenied(await server().clientFor(TENANT.name).send('POST', SERVICES, { body }))
+      for (const path of ['own', 'own/status']) assertDenied(await annotate(TENANT.name, path, { [key]: '1' }))
+      assertDenied(await annotate(serviceAccount('controller').name, 'own/status', { [key]: '1' }))
+      assert.equal((await annotate(serviceAccount('fleet').name, 'own/status', { [key]: '1' })).status, 200)
+      assertDenied(await annotate(TENANT.name, 'own', { [key]: '2' }))
+      assert.equal((await annotate(TENANT.name, 'own', { note: key })).status, 200)
+      assert.equal((await annotate(TENANT.name, 'own', { [key]: null })).status, 200)
+    })
+  }
+}
