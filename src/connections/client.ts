@@ -11,7 +11,7 @@ import {
   REPORT_BYTES,
   type WriterReport,
 } from './codec.ts'
-import { Entries } from './entries.ts'
+import { Entries, MAX_ENTRIES_PER_NAMESPACE } from './entries.ts'
 
 /** Where the program listens unless --socket says otherwise. The chart gives both containers this directory. */
 export const CONNECTIONS_SOCKET = '/run/metallb-connections/socket'
@@ -71,6 +71,13 @@ export class ConnectionRules {
   constructor(options: ConnectionRulesOptions) {
     this.#options = options
     this.#connect()
+  }
+
+  /** Why the connections of some Service are not forwarded; null if no namespace has exceeded its limit. */
+  get limitation(): string | null {
+    const [service] = this.#entries.overQuota
+    if (service === undefined) return null
+    return `the connections of ${service} are not forwarded, because its namespace needs more than ${MAX_ENTRIES_PER_NAMESPACE} entries for ports and addresses; delete Services that have many ports, and then change this one`
   }
 
   /** Replaces what one Service needs; empty lists take it out. The cost does not depend on the number of Services. */

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import { getTenant, TenantQuota } from '../lib/fair-share.ts'
 import {
   type ConnectionList,
   encodeDelete,
@@ -9,6 +10,9 @@ import {
   entryKey,
   isRejectPut,
 } from './codec.ts'
+
+/** Of both IP families together, with retained copies. Two namespaces at this limit leave room in the MOST_ENTRIES of a family. */
+export const MAX_ENTRIES_PER_NAMESPACE = 60_000
 
 /**
  * The lists of all Services as records, and what has changed in them. Several Services may name the same entry: they
@@ -22,6 +26,13 @@ export class Entries {
   /** The names in `#lists` that `retain` has made. */
   readonly #copies = new Set<string>()
   readonly #changes = new Map<string, Buffer>()
+  readonly #quota: TenantQuota
+  /** The Services whose forwarding entries were left out, because their namespace had reached its limit when they were set. */
+  readonly overQuota = new Set<string>()
+
+  constructor(maxEntriesPerNamespace = MAX_ENTRIES_PER_NAMESPACE) {
+    this.#quota = new TenantQuota(maxEntriesPerNamespace)
+  }
 
   /** The number of entries, of both families. */
   get size(): number {
@@ -33,18 +44,21 @@ export class Entries {
     return this.#changes.size
   }
 
-  /** Replaces the list of a Service. Returns whether the list differs from the one before. */
-  set(service: string, { finds, rejects }: ConnectionList): boolean {
-    const puts = [...finds, ...rejects.map((ip) => ({ ip, port: 0, ask: [] }))].map(encodePut)
-    // All ports of an address have the same targets, so any of them gives those of its ICMP errors.
-    const byAddress = new Map(finds.map((entry) => [`${entry.ip.family} ${entry.ip.bits}`, entry]))
-    for (const { ip, ask } of byAddress.values()) if (ask.length > 0) puts.push(encodeIcmpPut(ip, ask))
-    for (const { ip, links = [] } of byAddress.values()) puts.push(...links.map((link) => encodeLinkPut(ip, link)))
-    for (const { ip, port, sourceRanges = [] } of finds) {
-      puts.push(...sourceRanges.map((range) => encodeSourcePut(ip, port, range)))
-    }
-    const records = puts.map((put) => put.toString('latin1'))
+  /**
+   * Replaces the list of a Service. Returns whether the list differs from the one before. A list that would take its namespace
+   * beyond the limit keeps only its `rejects`, which prevent routing loops and are one for each address.
+   */
+  set(service: string, list: ConnectionList): boolean {
+    const namespace = getTenant(service)
     const before = this.#lists.get(service) ?? []
+    let records = encodeList(list)
+    const growth = records.length - before.length
+    this.overQuota.delete(service)
+    if (list.finds.length > 0 && growth > 0 && !this.#quota.allows(namespace, growth)) {
+      this.overQuota.add(service)
+      records = encodeList({ ...list, finds: [] })
+    }
+    this.#quota.charge(namespace, records.length - before.length)
     if (before.length === records.length && before.every((record, index) => record === records[index])) return false
     if (records.length === 0) this.#lists.delete(service)
     else this.#lists.set(service, records)
@@ -63,7 +77,8 @@ export class Entries {
    */
   retain(service: string, copy: string): void {
     const records = (this.#lists.get(service) ?? []).filter((record) => !isRejectPut(Buffer.from(record, 'latin1')))
-    if (records.length === 0) return
+    if (records.length === 0 || !this.#quota.allows(getTenant(copy), records.length)) return
+    this.#quota.charge(getTenant(copy), records.length)
     this.#lists.set(copy, records)
     this.#copies.add(copy)
     for (const record of records) this.#records.get(entryKey(Buffer.from(record, 'latin1')))?.unshift(record)
@@ -90,4 +105,16 @@ export class Entries {
     else this.#records.set(key, all)
     this.#changes.set(key, last === undefined ? encodeDelete(put) : Buffer.from(last, 'latin1'))
   }
+}
+
+function encodeList({ finds, rejects }: ConnectionList): readonly string[] {
+  const puts = [...finds, ...rejects.map((ip) => ({ ip, port: 0, ask: [] }))].map(encodePut)
+  // All ports of an address have the same targets, so any of them gives those of its ICMP errors.
+  const byAddress = new Map(finds.map((entry) => [`${entry.ip.family} ${entry.ip.bits}`, entry]))
+  for (const { ip, ask } of byAddress.values()) if (ask.length > 0) puts.push(encodeIcmpPut(ip, ask))
+  for (const { ip, links = [] } of byAddress.values()) puts.push(...links.map((link) => encodeLinkPut(ip, link)))
+  for (const { ip, port, sourceRanges = [] } of finds) {
+    puts.push(...sourceRanges.map((range) => encodeSourcePut(ip, port, range)))
+  }
+  return puts.map((put) => put.toString('latin1'))
 }

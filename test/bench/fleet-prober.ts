@@ -15,7 +15,11 @@ const check: HealthCheck = { probe, intervalMs, timeoutMs: 1000, passes: 2, fail
 const members = new Map<string, ProbedMember>()
 for (let service = 1; service <= services; service++) {
   for (let cluster = 1; cluster <= clusters; cluster++)
-    members.set(`${service}/${cluster}`, { check, places: [`127.0.${cluster}.${service}:${port}`] })
+    members.set(`${service}/${cluster}`, {
+      check,
+      places: [`127.0.${cluster}.${service}:${port}`],
+      tenant: `default/${cluster}`,
+    })
 }
 
 stayLean(systemClock, 5000)

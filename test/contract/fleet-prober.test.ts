@@ -85,14 +85,14 @@ const CASES: readonly (readonly [string, HealthCheck, ((socket: Socket) => void)
 for (const [name, check, onConnection, why] of CASES) {
   test(`${name}: ${why === '' ? 'up' : `down, because ${why}`}`, async (context) => {
     const place = onConnection ? await serve(context, onConnection) : await closedPlace()
-    const prober = open(context, { member: { check, places: [place] } })
+    const prober = open(context, { member: { check, places: [place], tenant: '' } })
     assert.deepEqual(await judged(prober, 'member'), { health: why === '' ? 'up' : 'down', why })
   })
 }
 
 test('a dead node is not a dead cluster: after a failure the next place is probed', async (context) => {
   const places = [await closedPlace(), await closedPlace(), await serve(context, answers('200 OK'))]
-  const prober = open(context, { member: { check: HTTP, places } })
+  const prober = open(context, { member: { check: HTTP, places, tenant: '' } })
   assert.deepEqual(await judged(prober, 'member'), { health: 'up', why: '' })
 })
 
@@ -103,7 +103,7 @@ test('Prober starts a probe that became due during the previous one as soon as t
   const prober = new Prober({ clock, random: () => 0.4, onChange: () => {} })
   context.after(() => prober.close())
   const check = { ...HTTP, intervalMs: 1000, timeoutMs: LIMIT_MS }
-  prober.set(new Map([['member', { check, places: [place] }]]))
+  prober.set(new Map([['member', { check, places: [place], tenant: '' }]]))
   // Probes are due after 18 ms, 1,018 ms and 2,018 ms. The first one is still running when the second one is due.
   await clock.advance(1100)
   await until(() => sockets.length === 1)
@@ -127,9 +127,9 @@ test('600 members that never answer delay no other, and only 500 of them are pro
     good++
     answers('200 OK')(socket)
   })
-  const slow = { check: { ...HTTP, timeoutMs: 3000 }, places: [black] }
+  const slow = { check: { ...HTTP, timeoutMs: 3000 }, places: [black], tenant: '' }
   const members = Object.fromEntries(Array.from({ length: 600 }, (_, at) => [`slow-${at}`, slow]))
-  const prober = open(context, { ...members, good: { check: HTTP, places: [bright] } })
+  const prober = open(context, { ...members, good: { check: HTTP, places: [bright], tenant: '' } })
   const whys = () => Object.keys(members).map((key) => prober.sighting(key)?.why)
   await until(() => whys().every((why) => why === 'no answer within 3000 ms'))
   most = 0

@@ -67,7 +67,9 @@ for (const [name, http, place, why] of CASES) {
     assert.ok(parsed.ok && parsed.service.healthCheck)
     const prober = new Prober({ clock: systemClock, random: () => 0, onChange: () => {} })
     context.after(() => prober.close())
-    prober.set(new Map([['a', { check: { ...parsed.service.healthCheck, intervalMs: 50 }, places: [place] }]]))
+    prober.set(
+      new Map([['a', { check: { ...parsed.service.healthCheck, intervalMs: 50 }, places: [place], tenant: '' }]]),
+    )
     const judged = () => (prober.sighting('a')?.health === 'unknown' ? undefined : prober.sighting('a'))
     const seen = await until(judged, () => `the probe does not end. ${nginx.describe()}`)
     assert.deepEqual([seen.health, seen.why], [why === '' ? 'up' : 'down', why])

@@ -13,6 +13,7 @@ import { reportOf } from '../../fleet/report.ts'
 import { type Seen, type Sight, seenNow, unseen } from '../../fleet/sighting.ts'
 import { wishOf } from '../../fleet/strict.ts'
 import type { Clock } from '../../lib/clock.ts'
+import { getTenant } from '../../lib/fair-share.ts'
 import type { Ip } from '../../lib/ip.ts'
 import type { Log } from '../../lib/log.ts'
 import type { KubeObject } from '../../lib/object.ts'
@@ -29,6 +30,7 @@ import type { ProbedMember, Prober } from './probing/prober.ts'
 import type { Publisher } from './publisher.ts'
 import type { Results } from './results.ts'
 import type { Strict } from './strict/strict.ts'
+import { ThrottledTask } from './throttled-task.ts'
 
 export type FleetOptions = Readonly<{
   /** Name of our own cluster. */
@@ -80,11 +82,12 @@ export class Fleet {
   #dirty = new Set<string>()
   /** Pools may have changed, too. */
   #isWide = false
-  #isTurning = false
+  readonly #task: ThrottledTask
   #isStarted = false
 
   constructor(options: FleetOptions) {
     this.#options = options
+    this.#task = new ThrottledTask(options.clock, () => this.#turn())
   }
 
   /** All that was decided about our own GlobalServices, by `namespace/name`. */
@@ -121,14 +124,9 @@ export class Fleet {
 
   /** `key` is `namespace/name`; null: anything may have changed. */
   change(key: string | null): void {
-    const { own, others } = this.#options
     if (key === null) this.#isWide = true
-    const all = () =>
-      [own.globalServices.keys(), own.orphans, others.services, this.#entries.keys()].flatMap((keys) => [...keys])
-    for (const each of key === null ? all() : [key]) this.#dirty.add(each)
-    if (this.#isTurning) return
-    this.#isTurning = true
-    this.#options.clock.after(0, () => this.#turn())
+    else this.#dirty.add(key)
+    this.#task.schedule()
   }
 
   #tick(): void {
@@ -140,7 +138,6 @@ export class Fleet {
   }
 
   #turn(): void {
-    this.#isTurning = false
     if (!this.#isStarted) return
     const { own, others, states, pools, prober } = this.#options
     states.compare(others)
@@ -148,6 +145,8 @@ export class Fleet {
     if (this.#isWide) {
       const theirs = others.names.map((name) => [name, others.get(name)?.pools ?? []] as const)
       pools.compare([...own.pools.values()], new Map(theirs))
+      const all = [own.globalServices.keys(), own.orphans, others.services, this.#entries.keys()]
+      for (const keys of all) for (const key of keys) this.#dirty.add(key)
     }
     this.#isWide = false
     const dirty = this.#dirty
@@ -266,7 +265,8 @@ export class Fleet {
     const shared = [...(service.address ? [service.address] : []), ...(member?.ips ?? [])]
     const asked = { key, fingerprints, shared, addresses: entry.addresses }
     const { places, addresses, ...heard } = hear(this.#options, asked, strangers)
-    const probed = probedMembers(service, new Map([...places, [self, member?.probeAt ?? []]]))
+    const probeAt = new Map([...places, [self, member?.probeAt ?? []]])
+    const probed = probedMembers(service, probeAt, entry.isOurs ? getTenant(key) : '')
     const scene: FleetSituation = {
       service,
       self,
@@ -351,13 +351,15 @@ function memberKey(service: string, cluster: string): string {
   return `${service}/${cluster}`
 }
 
-/** By cluster; `places` says where to probe each of them. */
+/** By cluster; `places` says where to probe each. `namespace` is '' for a remote GlobalService, which can invent namespaces. */
 function probedMembers(
   { healthCheck: check }: GlobalService,
   places: ReadonlyMap<string, readonly string[]>,
+  namespace: string,
 ): ReadonlyMap<string, ProbedMember> {
   if (!check) return new Map()
-  return new Map([...places].flatMap(([name, at]) => (at.length > 0 ? [[name, { check, places: at }]] : [])))
+  const probed = [...places].filter(([, at]) => at.length > 0)
+  return new Map(probed.map(([name, at]) => [name, { check, places: at, tenant: `${namespace}/${name}` }]))
 }
 
 /** The decision of an earlier process, or of another replica. With one address for all, what speakers do counts. */

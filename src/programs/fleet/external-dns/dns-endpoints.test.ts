@@ -50,12 +50,12 @@ function outcomeOf(self: string): FleetOutcome {
 }
 
 /** An API server that keeps one DNSEndpoint, which ExternalDNS never reads. `refusal`: its answer to writes of that of `shop`. */
-function scene(refusal?: Pick<KubeFaultKind, 'code' | 'status'>) {
+function scene(refusal?: Pick<KubeFaultKind, 'code' | 'status'>, foreign: readonly unknown[] = []) {
   const clock = new SimClock()
   const writes: string[] = []
   let kept: unknown
   const request = ({ method, path, body }: KubeRequest): Promise<unknown> => {
-    if (method === 'GET') return Promise.resolve({ items: kept === undefined ? [] : [kept] })
+    if (method === 'GET') return Promise.resolve({ items: kept === undefined ? foreign : [kept, ...foreign] })
     if (refusal && path.endsWith('/metallb-shop')) {
       return Promise.reject(new KubeFault({ ...refusal, retryAfterMs: null }, 'the quota is used up'))
     }
@@ -143,5 +143,14 @@ test('an ExternalDNS that does not read is named after some minutes', async () =
     await clock.advance(60_000)
   }
   assert.deepEqual(codes, [undefined, undefined, undefined, undefined, 'dnsEndpointNotRead'])
+  endpoints.close()
+})
+
+test('DnsEndpoints: our label does not hide the DNSEndpoint of another namespace that has the same hostname', async () => {
+  const metadata = { namespace: 'tenant', name: 'metallb-x', labels: { 'fleet.metallb.io/global-service': 'x' } }
+  const { endpoints } = scene(undefined, [{ metadata, spec: { endpoints: [{ dnsName: 'shop.example.com' }] } }])
+  endpoints.take(KEY, outcomeOf('a'))
+  await settled()
+  assert.equal(endpoints.problemOf(KEY)?.code, 'hostnameWrittenTwice')
   endpoints.close()
 })

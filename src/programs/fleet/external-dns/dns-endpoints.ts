@@ -141,7 +141,9 @@ export class DnsEndpoints implements Publisher {
     const wanted = [...this.#wanted] // more may come while this writes
     const owners = ownersOf(new Map(wanted.map(([key, { service }]) => [key, service])))
     const byOwner = new Map(found.map((endpoint) => [endpoint.owner, endpoint]))
-    const rivals = rivalsIn(found)
+    // Anybody can set our label, so it counts only on the one DNSEndpoint that we maintain for an existing GlobalService.
+    const isOurs = (one: FoundEndpoint) => this.#wanted.has(one.owner ?? '') && byOwner.get(one.owner) === one
+    const rivals = rivalsIn(found.map((one) => (isOurs(one) ? one : { ...one, owner: null })))
     let first: KubeFault | null = null
     for (const [key, { service, records }] of wanted) {
       const ours = byOwner.get(key)

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../../test/sim/clock.ts'
 import type { HealthCheck } from '../../../fleet/global-service.ts'
-import { type ProbedMember, Prober } from './prober.ts'
+import { MOST_AT_ONCE, type ProbedMember, Prober, RESERVED_PROBES_PER_TENANT } from './prober.ts'
 
 const CHECK: HealthCheck = {
   probe: { type: 'tcp', port: null },
@@ -16,7 +16,7 @@ const CHECK: HealthCheck = {
 const NOWHERE = 'nowhere'
 
 function members(count: number, check: HealthCheck = CHECK): Map<string, ProbedMember> {
-  return new Map(Array.from({ length: count }, (_, at) => [`member-${at}`, { check, places: [NOWHERE] }]))
+  return new Map(Array.from({ length: count }, (_, at) => [`member-${at}`, { check, places: [NOWHERE], tenant: '' }]))
 }
 
 function scene() {
@@ -71,7 +71,34 @@ test('members that stay keep what was seen, others are forgotten', async () => {
   prober.set(members(2))
   await clock.advance(20_000)
   const before = prober.sighting('member-0')
-  prober.set(new Map([...members(1), ['member-1', { check: CHECK, places: [] }], ...members(0)]))
+  prober.set(new Map([...members(1), ['member-1', { check: CHECK, places: [], tenant: '' }], ...members(0)]))
   assert.equal(prober.sighting('member-0'), before)
   assert.equal(prober.sighting('member-1'), undefined)
 })
+
+for (const attackers of [1, 20]) {
+  test(`Prober: hanging probes of ${attackers} other tenants delay no probe of a tenant`, async () => {
+    const clock = new SimClock()
+    const started = { hanging: 0, healthy: 0 }
+    const prober = new Prober({
+      clock,
+      random: () => 0.3,
+      onChange() {},
+      probe(place, _check, onEnd) {
+        if (place === NOWHERE) return void started.hanging++
+        started.healthy++
+        onEnd('', false)
+      },
+    })
+    const hanging = [...members(1500)].map(([key, one], at) => [key, { ...one, tenant: `/${at % attackers}` }] as const)
+    prober.set(new Map(hanging))
+    await clock.advance(5050)
+    prober.set(
+      new Map<string, ProbedMember>([...hanging, ['victim', { check: CHECK, places: ['healthy'], tenant: 'bank/a' }]]),
+    )
+    await clock.advance(15_050)
+    assert.ok(started.healthy >= 3, `${started.healthy} probes in three intervals`)
+    assert.ok(started.hanging <= MOST_AT_ONCE + attackers * RESERVED_PROBES_PER_TENANT)
+    prober.close()
+  })
+}

@@ -4,13 +4,14 @@
  *
  * One timer starts the probes of many members: 400 probes a second take twice the processor time if the process wakes up
  * for each of them. The number of probes at once is limited. Members whose last probe was slow have a limit of their own,
- * so that they delay no others.
+ * so that they delay no others. Tenants get free places round-robin, and each has a few places beyond these limits.
  */
 
 import type { HealthCheck } from '../../../fleet/global-service.ts'
 import { afterProbe, type ProbeOutcome, type Sighting, unseen } from '../../../fleet/sighting.ts'
 import { probe } from '../../../health/probe.ts'
 import type { Clock, Timer } from '../../../lib/clock.ts'
+import { FairQueue, TenantQuota } from '../../../lib/fair-share.ts'
 import { formatIp } from '../../../lib/ip.ts'
 import { placeOf } from '../../flags/flag.ts'
 
@@ -19,6 +20,8 @@ export type ProbedMember = Readonly<{
   check: HealthCheck
   /** `ip:port`, IPv6 in brackets. */
   places: readonly string[]
+  /** Who can make these probes hang, such as a namespace or a remote cluster. */
+  tenant: string
 }>
 
 export type ProberOptions = Readonly<{
@@ -26,6 +29,8 @@ export type ProberOptions = Readonly<{
   random(): number
   /** The health of a member, or the reason of its failure, has changed. */
   onChange(key: string): void
+  /** Replaces the real probe in tests. */
+  probe?: typeof probePlace
 }>
 
 type Probed = {
@@ -48,12 +53,19 @@ const STEP = (Math.sqrt(5) - 1) / 2
 const SLOW_MS = 1000
 /** For the slow members together, and for the others together. */
 export const MOST_AT_ONCE = 500
+/** A tenant may run this many slow probes, and as many others, even if other tenants have used up MOST_AT_ONCE. */
+export const RESERVED_PROBES_PER_TENANT = 10
+const PACES = ['quick', 'slow'] as const
 
 export class Prober {
   readonly #options: ProberOptions
   readonly #probed = new Map<string, Probed>()
   /** Members whose probe is due, in the order in which they get a place. */
-  readonly #waiting = new Set<Probed>()
+  readonly #waiting = { slow: new FairQueue<Probed>(), quick: new FairQueue<Probed>() }
+  readonly #reserved = {
+    slow: new TenantQuota(RESERVED_PROBES_PER_TENANT),
+    quick: new TenantQuota(RESERVED_PROBES_PER_TENANT),
+  }
   readonly #taken = { slow: 0, quick: 0 }
   /** Where in its interval the next new member is probed, as a part of 1. */
   #phase: number
@@ -72,7 +84,7 @@ export class Prober {
     for (const [key, probed] of this.#probed) {
       if ((members.get(key)?.places.length ?? 0) > 0) continue
       this.#probed.delete(key)
-      this.#waiting.delete(probed)
+      this.#dequeue(probed)
     }
     for (const [key, member] of members) if (member.places.length > 0) this.#keep(key, member)
     if (this.#probed.size > 0) this.#timer ??= this.#nextTick()
@@ -92,6 +104,7 @@ export class Prober {
 
   #keep(key: string, member: ProbedMember): void {
     const probed = this.#probed.get(key)
+    if (probed && probed.member.tenant !== member.tenant) this.#dequeue(probed)
     if (probed?.member.check.intervalMs === member.check.intervalMs) {
       probed.member = member
       return
@@ -104,6 +117,10 @@ export class Prober {
       const sighting = unseen(clock.wallMs())
       this.#probed.set(key, { key, member, sighting, dueMs, failures: 0, isRunning: false, isSlow: false })
     }
+  }
+
+  #dequeue(probed: Probed): void {
+    for (const pace of PACES) this.#waiting[pace].delete(probed.member.tenant, probed)
   }
 
   #nextTick(): Timer {
@@ -122,27 +139,29 @@ export class Prober {
       const { intervalMs } = probed.member.check
       // At the same moment of a later interval, however late we are.
       probed.dueMs += (Math.floor((nowMs - probed.dueMs) / intervalMs) + 1) * intervalMs
-      this.#waiting.add(probed)
+      this.#waiting[probed.isSlow ? 'slow' : 'quick'].add(probed.member.tenant, probed)
     }
   }
 
   #fillPlaces(): void {
-    for (const probed of this.#waiting) {
-      const pace = probed.isSlow ? 'slow' : 'quick'
-      if (this.#taken[pace] >= MOST_AT_ONCE) continue
-      this.#waiting.delete(probed)
-      this.#probe(probed, pace)
+    for (const pace of PACES) {
+      const mayRun = (tenant: string) => this.#taken[pace] < MOST_AT_ONCE || this.#reserved[pace].allows(tenant)
+      const queue = this.#waiting[pace]
+      for (let probed = queue.take(mayRun); probed; probed = queue.take(mayRun)) this.#probe(probed, pace)
     }
   }
 
   #probe(probed: Probed, pace: 'slow' | 'quick'): void {
     const { clock } = this.#options
-    const { check, places } = probed.member
+    const { check, places, tenant } = probed.member
     const beganMs = clock.monotonicMs()
     this.#taken[pace]++
+    this.#reserved[pace].charge(tenant)
     probed.isRunning = true
-    probePlace(places[probed.failures % places.length] ?? '', check, (why, isSilent) => {
+    const start = this.#options.probe ?? probePlace
+    start(places[probed.failures % places.length] ?? '', check, (why, isSilent) => {
       this.#taken[pace]--
+      this.#reserved[pace].charge(tenant, -1)
       probed.isRunning = false
       probed.isSlow = clock.monotonicMs() - beganMs >= Math.min(SLOW_MS, check.timeoutMs)
       if (why !== '') probed.failures++

@@ -6,6 +6,7 @@ import { issuerText, PERMIT_PORT, permitAnswer, serviceAskedFor } from '../../..
 import type { MemberProblem } from '../../../fleet/problems.ts'
 import { SURE_MS, type Wish } from '../../../fleet/quorum.ts'
 import type { LeaseView } from '../../../fleet/strict.ts'
+import { getTenant, TenantQuota } from '../../../lib/fair-share.ts'
 import { formatIp, type Ip } from '../../../lib/ip.ts'
 import { LeaseRounds, type LeaseRoundsOptions } from './lease-rounds.ts'
 
@@ -20,6 +21,8 @@ const MOST_ASKERS = 20_000
  * speakers pause for up to 30 s. Until then they ask the former leader, which still answers.
  */
 const HANDOVER_MS = 45_000
+/** Half of the 100 Leases in an API server. Each strict GlobalService also causes requests that compete with the renewals of others. */
+export const MAX_STRICT_PER_NAMESPACE = 50
 
 export class Strict {
   /** The value of the annotation that leads speakers here. */
@@ -28,6 +31,9 @@ export class Strict {
   readonly #keys = generateKeyPairSync('ed25519')
   /** By GlobalService, `namespace/name`. `dueMs`: by when a speaker should ask. */
   readonly #services = new Map<string, { rounds: LeaseRounds; dueMs: number }>()
+  readonly #quota = new TenantQuota(MAX_STRICT_PER_NAMESPACE)
+  /** GlobalServices that get no Leases, because their namespace is at its limit. */
+  readonly #overQuota = new Set<string>()
   /** Opened for the first strict GlobalService. */
   #socket: Socket | null = null
   #socketError = ''
@@ -42,6 +48,7 @@ export class Strict {
 
   /** What is known of the Leases of this GlobalService. The first call begins to read them. */
   view(key: string): LeaseView {
+    if (!this.#admit(key)) return overQuotaView(getTenant(key))
     const { clock, writes } = this.#options
     const nowMs = clock.monotonicMs()
     const known = this.#services.get(key) ?? { rounds: new LeaseRounds(key, this.#options), dueMs: nowMs + SURE_MS }
@@ -62,7 +69,22 @@ export class Strict {
   /** The GlobalService is gone, or not strict. */
   forget(key: string): void {
     this.#services.get(key)?.rounds.close()
-    this.#services.delete(key)
+    this.#overQuota.delete(key)
+    if (!this.#services.delete(key)) return
+    this.#quota.charge(getTenant(key), -1)
+    for (const waiting of this.#overQuota) if (getTenant(waiting) === getTenant(key)) this.#options.onChange(waiting)
+  }
+
+  /** Charges a new GlobalService to its namespace. Returns false if the namespace is at its limit. */
+  #admit(key: string): boolean {
+    if (this.#services.has(key)) return true
+    if (!this.#quota.allows(getTenant(key))) {
+      this.#overQuota.add(key)
+      return false
+    }
+    this.#overQuota.delete(key)
+    this.#quota.charge(getTenant(key))
+    return true
   }
 
   close(): void {
@@ -105,4 +127,9 @@ export class Strict {
         `upgrade the speakers, and let the nodes reach UDP port ${PERMIT_PORT} of ${formatIp(podIp)}`
     return { code: 'noSpeakerAsks', message: `no speaker asks the fleet controller whether it may announce: ${cure}` }
   }
+}
+
+function overQuotaView(namespace: string): LeaseView {
+  const message = `this cluster cannot serve, because namespace ${namespace} already has ${MAX_STRICT_PER_NAMESPACE} strict GlobalServices with Leases; delete one, or move this one to another namespace`
+  return { first: null, sureUntilWallMs: null, problem: { code: 'noQuorum', message } }
 }

@@ -94,7 +94,7 @@ export function openConnections(options: ConnectionsOptions): OpenConnections {
   })
   if (mode === 'find') membership?.onChange(() => follow(membership, { node, presence, nodes: finder.nodes }))
   if (mode === 'find') membership?.onChange(() => finder.topology.updateOthers(listPublished(membership)))
-  const refreshing = mode === 'find' ? refreshPeriodically(finder, { log, onRefresh: say }) : null
+  const refreshing = mode === 'find' ? refreshPeriodically(finder, { log, rules, onRefresh: say }) : null
   return {
     finder,
     async countOpenConnections() {
@@ -103,7 +103,7 @@ export function openConnections(options: ConnectionsOptions): OpenConnections {
     read: () => ({
       finds: mode === 'find',
       obstacle: finder.obstacle,
-      limitation: finder.limitation,
+      limitation: rules.limitation ?? finder.limitation,
       resetRisk: finder.resetRisk,
       fault: fault(),
       counters: rules.counters,
@@ -124,11 +124,15 @@ export function openConnections(options: ConnectionsOptions): OpenConnections {
 }
 
 /** Also logs each new limitation, since a speaker on a directory of manifests writes no status. */
-function refreshPeriodically(finder: Finder, { log, onRefresh }: Readonly<{ log: Log; onRefresh(): void }>): Timer {
+function refreshPeriodically(
+  finder: Finder,
+  { log, rules, onRefresh }: Readonly<{ log: Log; rules: ConnectionRules; onRefresh(): void }>,
+): Timer {
   let logged: string | null = null
   const refresh = () => {
-    if (finder.limitation !== null && finder.limitation !== logged) log.warn(finder.limitation)
-    logged = finder.limitation
+    const limitation = rules.limitation ?? finder.limitation
+    if (limitation !== null && limitation !== logged) log.warn(limitation)
+    logged = limitation
     finder.refresh()
     onRefresh()
     timer = clock.after(REFRESH_MS, refresh)

@@ -6,6 +6,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { type AddressFlaw, checkText, type LookReport } from '../../../advice/look-report.ts'
 import type { Clock, Timer } from '../../../lib/clock.ts'
+import { getTenant } from '../../../lib/fair-share.ts'
 import type { Log } from '../../../lib/log.ts'
 import type { Link } from '../../../lib/net.ts'
 import type { EventWrite } from '../../../lib/object.ts'
@@ -136,9 +137,9 @@ export class SecondLook {
     const uid = this.#planned.get(key)
     if (uid === undefined) return
     this.#planned.delete(key)
-    const { dutiesOf, clock } = this.#options
+    const { dutiesOf } = this.#options
     for (const ip of this.#duties.set(key, uid, dutiesOf(key))) {
-      if (this.#duties.get(ip)) this.#rota.add(ip, 'fresh', clock.monotonicMs())
+      if (this.#duties.get(ip)) this.#rota.addFresh(ip, getTenant(key))
       else this.#rota.delete(ip)
       if (this.#told.flaws.has(ip)) this.#tellSoon()
     }
