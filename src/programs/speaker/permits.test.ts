@@ -108,12 +108,14 @@ for (const [namespaces, addresses] of [
 ] as const) {
   test(`Permits: forged annotations in ${namespaces} namespaces that name ${addresses} addresses stay within the limits`, async () => {
     const clock = new SimClock()
+    const startMs = clock.monotonicMs()
     const sent: Readonly<{ service: string; to: bigint }>[] = []
     const permits: Permits = new Permits({
       send(question, { bits }) {
         const service = serviceAskedFor(question) ?? ''
-        // The issuer's receive buffer takes only the first ten requests of a burst.
-        if (sent.push({ service, to: bits }) > 10 || service !== SHOP) return
+        // The issuer's receive buffer takes only the first ten requests of each later burst.
+        const isDropped = sent.push({ service, to: bits }) > 10 && clock.monotonicMs() > startMs
+        if (isDropped || service !== SHOP) return
         queueMicrotask(() => permits.take(permitAnswer(question, 3000, OURS.privateKey)))
       },
       clock,
@@ -125,8 +127,9 @@ for (const [namespaces, addresses] of [
         permits.follow(`t${at % namespaces}/s${at}`, `10.0.0.${1 + ((at + shift) % addresses)} ${'A'.repeat(43)}`)
       }
     }
+    forge(0)
     permits.follow(SHOP, textOf(OURS))
-    await clock.advance(0)
+    await new Promise(setImmediate)
     for (let second = 0; second < 6; second++) {
       forge(second)
       for (const requests of Map.groupBy(sent.splice(0), ({ service }) => getTenant(service)).values()) {

@@ -162,13 +162,16 @@ test('the rate is bounded, and the state that came last is what is written', asy
 test('ServiceStatuses: Services that keep changing do not keep another namespace from its status', async () => {
   const objects = l2Objects()
   const flapping = Array.from({ length: 20 }, (_, index) => `tenant/s${index}`)
-  let turns = 0
-  const turn = async () => {
-    await Promise.resolve()
-    if (++turns > 300) return
-    for (const service of flapping) statuses.set(service, { interfaces: [`eth${turns}`] })
-  }
-  const { statuses, settle } = rig(objects, { pace: { turn }, wanted: [...flapping, 'bank/db'] })
+  const api = objects.api()
+  let writes = 0
+  objects.api = () => ({
+    ...api,
+    write(service, name, answer) {
+      if (service !== 'bank/db' && ++writes < 300) statuses.set(service, { interfaces: [`eth${writes}`] })
+      return api.write(service, name, answer)
+    },
+  })
+  const { statuses, settle } = rig(objects, { wanted: [...flapping, 'bank/db'] })
   await settle()
   const position = objects.calls.indexOf('write bank/db')
   assert.ok(position >= 0 && position < 50, `${position}`)
