@@ -266,7 +266,7 @@ export class Fleet {
     const asked = { key, fingerprints, shared, addresses: entry.addresses }
     const { places, addresses, ...heard } = hear(this.#options, asked, strangers)
     const probeAt = new Map([...places, [self, member?.probeAt ?? []]])
-    const probed = probedMembers(service, probeAt, entry.isOurs ? getTenant(key) : '')
+    const probed = probedMembers(service, probeAt, getTenant(key))
     const scene: FleetSituation = {
       service,
       self,
@@ -351,7 +351,7 @@ function memberKey(service: string, cluster: string): string {
   return `${service}/${cluster}`
 }
 
-/** By cluster; `places` says where to probe each. `namespace` is '' for a remote GlobalService, which can invent namespaces. */
+/** By cluster; `places` says where to probe each of them. Both the namespace and the cluster can make a probe hang. */
 function probedMembers(
   { healthCheck: check }: GlobalService,
   places: ReadonlyMap<string, readonly string[]>,
