@@ -121,12 +121,13 @@ test('a report is as drawn; a short one, or one of another version, is none', ()
   assert.equal(decodeReport(bytes.fill(1, 0, 1)), undefined)
 })
 
+const listFor = (host: number): ConnectionList => {
+  const address = ip(`192.0.2.${host}`)
+  return { finds: [80, 81].map((port) => ({ ip: address, port, ask: [ip('10.0.0.1')] })), rejects: [address] }
+}
+
 test('Entries: a namespace at its limit gets only rejects and no retained copies, and other namespaces are not affected', () => {
   const entries = new Entries(10)
-  const listFor = (host: number): ConnectionList => {
-    const address = ip(`192.0.2.${host}`)
-    return { finds: [80, 81].map((port) => ({ ip: address, port, ask: [ip('10.0.0.1')] })), rejects: [address] }
-  }
   for (const host of [1, 2, 3]) entries.set(`tenant/s${host}`, listFor(host))
   entries.set('bank/db', listFor(9))
   assert.deepEqual([entries.size, [...entries.overQuota]], [4 + 4 + 1 + 4, ['tenant/s3']])

@@ -14,15 +14,16 @@ export const TENANT = serviceAccount('tenant', 'default')
 const SERVICES = '/api/v1/namespaces/default/services'
 const RBAC = 'rbac.authorization.k8s.io'
 
+const assertDenied = ({ status, body }: Readonly<{ status: number; body: unknown }>) => {
+  assert.equal(status, 403)
+  assert.match(String(fieldAt(body, 'message')), /only the fleet controller sets the annotations/)
+}
+
 /** Tests on a cluster that has the manifests, also those of the fleet controller, and the user TENANT. */
 export function testForgedAnnotations(server: () => ApiServer): void {
   const annotate = (user: string, path: string, annotations: object) => {
     const request = { body: { metadata: { annotations } }, type: 'application/merge-patch+json' } as const
     return server().clientFor(user).send('PATCH', `${SERVICES}/${path}`, request)
-  }
-  const assertDenied = ({ status, body }: Readonly<{ status: number; body: unknown }>) => {
-    assert.equal(status, 403)
-    assert.match(String(fieldAt(body, 'message')), /only the fleet controller sets the annotations/)
   }
 
   test('a tenant may create and annotate ordinary Services', async () => {
