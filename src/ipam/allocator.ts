@@ -256,11 +256,11 @@ export class Allocator<One extends Applicant> {
       return null
     }
     this.#waiting.free(this.ledger.reserve(service.key, []))
-    this.ledger.writtenByOthers.set(service.key, [])
     this.#unnoticed.add(service.key)
     const events = [...verdict.events, ...this.notes.settled(service, lease)]
     if (isAwaitingMove(service, verdict)) this.notes.forget(service.key)
     this.reservations.settled(service, lease)
+    this.ledger.writtenByOthers.set(service.key, [])
     applicant.said = new Set(events.map(wordsOf))
     if (!isWritten(service, lease)) applicant.service = withHolding(service, lease ?? { ips: [], pool: null })
     this.#waiting.set(applicant.service, waitsFor, waitsFor.length > 0 && this.#isSpecial(service))

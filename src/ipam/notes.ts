@@ -20,7 +20,7 @@ import type { Service } from '../model/service.ts'
 import { describeService } from '../model/tenancy.ts'
 import { addressesOf } from './address-lists.ts'
 import type { Lease, Ledger } from './ledger.ts'
-import { displacedBy, ipsOf, sharesWith } from './promised.ts'
+import { displacedBy, holdsAddress, ipsOf, sharesWith } from './promised.ts'
 import { requestOf } from './request.ts'
 import { type ServiceEvent, warning } from './review.ts'
 import { termsOf } from './sharing.ts'
@@ -144,7 +144,7 @@ export class Notes {
     const events = lease
       ? this.#giveUpFor(
           service,
-          lease.ips.filter((address) => !had.includes(address)),
+          lease.ips.filter((address) => !holdsAddress(this.#ledger, service, address)),
         )
       : []
     const keepMs = lease ? (this.#ledger.pool(lease.pool)?.keepMs ?? 0) : (before?.keepMs ?? 0)
@@ -167,7 +167,7 @@ export class Notes {
       const request = requestOf(service, this.#ledger)
       const ended = others.filter((note) => note.service === displacedBy(request) || !sharesWith(note, request.terms))
       for (const note of ended) this.#giveUp(note, address, `${service.key} got it`)
-      const isAsked = request.wanted.ok && request.wanted.ips.length > 0
+      const isAsked = addressesOf(service).includes(address) || (request.wanted.ok && request.wanted.ips.length > 0)
       const isOwn = this.#ledger.promises.keptAt(address).some((note) => note.service === service.key)
       const unasked = isOwn
         ? 'both Services had the address, and can no longer share it'

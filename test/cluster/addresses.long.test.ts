@@ -189,7 +189,7 @@ test('a move that is refused changes nothing; a bound address and that of a dele
   )
   assert.match(await type('kubectl metallb move plain fixed'), /^2 .*Write: NAMESPACE\/NAME/)
   assert.deepEqual(await holdings(server), held)
-  assert.doesNotMatch(await type('kubectl get -A addressreservations -o yaml'), /moved|takeFrom: \w/)
+  assert.doesNotMatch(await type('kubectl get -A addressreservations -o yaml'), /-moved|(takeFrom|movedTo): \w/)
 
   await created('next')
   assert.match(

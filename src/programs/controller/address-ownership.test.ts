@@ -68,6 +68,13 @@ test('Catalog: the address of a Service that is deleted while no controller runs
   assert.equal(cluster.isAnnounced('tenant/gateway'), true)
 })
 
+test('Controller: an address is no longer retained when it is written into the status of a Service of the same namespace', async (context) => {
+  const cluster = await startCluster(context)
+  await retainFirst(cluster)
+  await cluster.apply('bank/other', { address: FIRST })
+  assert.deepEqual([cluster.readAddress('bank/other'), isRetained(cluster)], [FIRST, false])
+})
+
 const isRetained = (cluster: ControllerFixture) => cluster.readStatus('service.bank.web')['state'] === 'Kept'
 
 /** Hours by which the wall clock is set before the deletion, after it, and after the optional restart. */
@@ -153,11 +160,11 @@ for (const unwritten of ['old', 'new']) {
     cluster.api.failsWrite = ({ object }) => object.name === unwritten
     void cluster.reserve('moved', MOVE)
     await cluster.clock.advance(1)
-    assert.equal(cluster.findService(`shop/${unwritten}`), before)
-    assert.ok(cluster.api.statusWrites.length > written)
-    assert.equal(cluster.readStatus('moved')['movedTo'], '')
+    const isHalfDone = cluster.findService(`shop/${unwritten}`) === before && cluster.api.statusWrites.length > written
+    const { movedTo } = cluster.readStatus('moved')
     cluster.api.failsWrite = () => false
     await cluster.advance(60_000)
+    assert.deepEqual([isHalfDone, movedTo], [true, ''])
     assert.equal(cluster.readStatus('moved')['movedTo'], 'shop/new')
   })
 }
