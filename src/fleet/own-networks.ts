@@ -11,11 +11,12 @@ import { FORBIDDEN_NETWORKS } from './forbidden-networks.ts'
 /** `what` continues a sentence: "192.0.2.1 is". */
 export type OwnNetwork = Readonly<{ range: Range; what: string; isPool?: true }>
 
-const NEVER = Object.entries(FORBIDDEN_NETWORKS).flatMap(([text, what]) => networkIn(text, what))
+/** The parsed form of FORBIDDEN_NETWORKS. */
+export const FORBIDDEN_RANGES = Object.entries(FORBIDDEN_NETWORKS).flatMap(([text, what]) => networkIn(text, what))
 
 /** Those of these networks that contain the address, and the same for networks that nobody may name. */
 export function networksAround(ip: Ip, own: Iterable<OwnNetwork>): readonly OwnNetwork[] {
-  return [...NEVER, ...own].filter(({ range }) => contains(range, ip))
+  return [...FORBIDDEN_RANGES, ...own].filter(({ range }) => contains(range, ip))
 }
 
 /** Whether the address is in this range. */

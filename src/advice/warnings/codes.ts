@@ -6,6 +6,7 @@ export const CHECK_CODES = [
   'poolOverlapsNode',
   'poolOverlapsNetwork',
   'poolOverlapsCluster',
+  'poolHasForbiddenAddresses',
   'largeL2Pool',
   'unadvertisedPool',
   'advertisesNoPool',

@@ -69,6 +69,16 @@ const NETWORKS: readonly Case[] = [
 const networks = [network('Pod', '10.244.0.0/16'), network('Service', '10.96.0.0/12')]
 testCases(collectProblems, ['poolOverlapsNetwork'], { cases: NETWORKS, options: { ...OPTIONS, networks } })
 
+const FORBIDDEN_WARNING = ['IPAddressPool/a spec.addresses[0] poolHasForbiddenAddresses']
+const FORBIDDEN: readonly Case[] = [
+  ['a pool around a metadata server', [pool('a', ['100.100.100.0/24'])], FORBIDDEN_WARNING],
+  ['a range that ends before a metadata server', [pool('a', ['100.100.100.1-100.100.100.199'])], []],
+  ['a pool inside a reserved network', [pool('a', ['240.1.0.0/24'])], FORBIDDEN_WARNING],
+  ['a pool of 6to4 addresses', [pool('a', ['2002:c000:201::/64'])], FORBIDDEN_WARNING],
+  ['a pool of unique local IPv6 addresses', [pool('a', ['fd00::/64'])], []],
+]
+testCases(collectProblems, ['poolHasForbiddenAddresses'], { cases: FORBIDDEN })
+
 const LARGE: readonly Case[] = [
   ['a /16 on layer 2', [pool('a', ['10.0.0.0/16']), l2('l')], []],
   ['a /15 on layer 2', [pool('a', ['10.0.0.0/15']), l2('l')], ['IPAddressPool/a spec.addresses[0] largeL2Pool']],

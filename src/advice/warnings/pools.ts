@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Pools whose addresses are used by others, are too many, or are not advertised. */
+import { FORBIDDEN_RANGES } from '../../fleet/own-networks.ts'
+import { formatIp } from '../../lib/ip.ts'
+import type { KubeObject } from '../../lib/object.ts'
+import { overlap } from '../../lib/prefix.ts'
 import type { Problem } from '../../lib/problem.ts'
 import type { Pool } from '../../model/pool.ts'
 import { quote } from '../../model/wording.ts'
@@ -17,6 +21,7 @@ export function* poolWarnings(subject: Subject): Generator<Problem> {
     if (!object) continue
     const overlaps = [...overlapWarnings(object, subject, pool)]
     yield* overlaps
+    yield* findForbiddenAddresses(pool, object)
     for (const block of subject.draft.model.l2ByPool.has(pool.name) ? pool.blocks : []) {
       const size = block.range.last - block.range.first + 1n
       if (block.range.family !== 'ipv4' || size <= MOST_ON_LAYER_2) continue
@@ -28,6 +33,18 @@ export function* poolWarnings(subject: Subject): Generator<Problem> {
       const message = `nothing advertises pool ${pool.name}, so its addresses reach nobody; add an L2Advertisement or a BGPAdvertisement for it`
       yield warning(object, { field: 'metadata.name', code: 'unadvertisedPool', message })
     }
+  }
+}
+
+/** The admission policy rejects the controller's write of such an address, so the Service that gets it would stay pending. */
+function* findForbiddenAddresses(pool: Pool, object: KubeObject): Generator<Problem> {
+  for (const block of pool.blocks) {
+    const forbidden = FORBIDDEN_RANGES.find(({ range }) => overlap(range, block.range))
+    if (!forbidden) continue
+    const { family, first } = forbidden.range
+    const ip = formatIp({ family, bits: first > block.range.first ? first : block.range.first })
+    const message = `${quote(block.text)} contains ${ip}, which is ${forbidden.what}; the admission policy lets no Service get such an address, so remove these addresses from the pool`
+    yield warning(object, { field: fieldOf(block, object), code: 'poolHasForbiddenAddresses', message })
   }
 }
 
