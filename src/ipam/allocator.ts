@@ -185,7 +185,8 @@ export class Allocator<One extends Applicant> {
       const services = [...this.#dirty].flatMap((key) => this.#applicants.get(key)?.service ?? [])
       this.#dirty.clear()
       for (const service of services) this.reservations.seen(service)
-      for (const step of convergeInSteps(this.ledger, services, () => this.reservations.choose())) {
+      const hooks = { onLosing: (key: string) => this.notes.leave(key), onBooked: () => this.reservations.choose() }
+      for (const step of convergeInSteps(this.ledger, services, hooks)) {
         const applicant = step && this.#applicants.get(step[0].key)
         yield applicant ? this.#settle(applicant, step[1]) : null
       }

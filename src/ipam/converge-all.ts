@@ -10,6 +10,7 @@
 import { formatIp, otherFamily, parseIp } from '../lib/ip.ts'
 import { compareVersions } from '../lib/object.ts'
 import type { Service } from '../model/service.ts'
+import { allocate } from './allocate.ts'
 import { converge, lacksSecond, prefersTwo, settle, type Verdict } from './converge.ts'
 import { primaryOf } from './family.ts'
 import type { Bid, Ledger } from './ledger.ts'
@@ -26,6 +27,13 @@ type Turn = Readonly<{
   left: Map<string, readonly string[]>
 }>
 
+type Hooks = Readonly<{
+  /** The Service with this key will lose its addresses and get no others. Called before any Service can get them. */
+  onLosing?: (key: string) => void
+  /** All addresses that stay are booked. Called before any Service gets a new address. */
+  onBooked?: () => void
+}>
+
 /** Yields each Service with its verdict, in the order of work. */
 export function* convergeAll(ledger: Ledger, services: Iterable<Service>): Generator<[Service, Verdict]> {
   for (const step of convergeInSteps(ledger, services)) if (step) yield step
@@ -34,12 +42,12 @@ export function* convergeAll(ledger: Ledger, services: Iterable<Service>): Gener
 /**
  * Like `convergeAll`, in steps that each take as long as one Service; null: there is no verdict yet. The caller may
  * pause between two steps, but must not converge other Services meanwhile, because addresses that will be kept may not
- * be booked yet. `onBooked` is called when they are, and before any Service gets a new address.
+ * be booked yet.
  */
 export function* convergeInSteps(
   ledger: Ledger,
   services: Iterable<Service>,
-  onBooked = () => {},
+  { onLosing, onBooked }: Hooks = {},
 ): Generator<ServedService> {
   const turn: Turn = { ledger, extending: [], left: new Map() }
   const leaving = yield* keep(turn, byChange(services))
@@ -48,12 +56,26 @@ export function* convergeInSteps(
     turn.left.set(key, ledger.release(key))
     yield null
   }
+  // A retention that began only with the verdict would come too late for the Services that are decided earlier in this pass.
+  for (const service of leaving) {
+    if (ledger.promises.noteOf(service.key)?.state !== 'InUse') continue
+    if (isLosingAddresses(ledger, service)) onLosing?.(service.key)
+    yield null
+  }
   // Two that share an address and change their key together conflicted with each other before. Now both may stay.
   const others = yield* keep(turn, leaving)
-  onBooked()
+  onBooked?.()
   const newcomers = yield* welcome(turn, inOrder(others))
   for (const step of serve(ledger, newcomers)) yield step && decided(turn, ...step)
   for (const service of inOrder(turn.extending)) yield decided(turn, service, converge(ledger, service))
+}
+
+/** Whether the status of the Service has been cleared, or the Service can neither keep its addresses nor get others. */
+function isLosingAddresses(ledger: Ledger, service: Service): boolean {
+  if (!hasAddress(service)) return true
+  const request = requestOf(service, ledger)
+  const { kept, settled } = review(ledger, request)
+  return !kept && (settled || !allocate(ledger, request).ok)
 }
 
 /** Yields verdicts for Services that keep all they have and lack nothing. Returns those that may not keep it. */

@@ -105,7 +105,7 @@ export class Notes {
     for (const { service: key } of sorted) {
       const service = this.#serviceOf(key)
       if (!service) this.gone(key)
-      else if (addressesOf(service).length === 0) this.#leave(key)
+      else if (addressesOf(service).length === 0) this.leave(key)
     }
     this.advance(this.#nowMs, this.#monotonicMs)
     return restarted
@@ -119,7 +119,7 @@ export class Notes {
 
   /** The Service was deleted. */
   gone(key: string): void {
-    this.#leave(key)
+    this.leave(key)
     if (this.#ledger.promises.noteOf(key)?.state === 'Remembered') this.forget(key)
   }
 
@@ -156,7 +156,7 @@ export class Notes {
       const sinceMs = before?.state === 'InUse' && before.addresses[0] === sorted[0] ? before.sinceMs : this.#nowMs
       this.#set(key, { service: key, addresses: sorted, state: 'InUse', sinceMs, keepMs, ...termsToNote(service) })
     }
-    if (!lease) this.#leave(key)
+    if (!lease) this.leave(key)
     return events
   }
 
@@ -188,7 +188,7 @@ export class Notes {
   }
 
   /** The Service no longer has the addresses of its note. It had them last, so older notes give way. */
-  #leave(key: string): void {
+  leave(key: string): void {
     const note = this.#ledger.promises.noteOf(key)
     if (note?.state !== 'InUse') return
     const keepMs = this.#keepMsOf(note)
