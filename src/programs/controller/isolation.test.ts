@@ -169,3 +169,26 @@ test("Controller: no event, condition or annotation in a tenant's namespace cont
     [],
   )
 })
+
+const INVALID_ALLOCATIONS = [
+  { serviceSelectors: [{ matchLabels: { [`${MARK}-label`]: 'no value' } }] },
+  { serviceSelectors: [{ matchLabels: { [`${MARK} label`]: 'value' } }] },
+  { serviceSelectors: [{ matchExpressions: [{ key: 'label', operator: 'In', values: [`${MARK} value`] }] }] },
+  { namespaceSelectors: [{ matchLabels: { team: `${MARK} value` } }] },
+]
+
+test('Controller: an error in a selector of a pool does not show its labels to a tenant that waits for the pool', async () => {
+  const metadata = { name: 'web', namespace: TENANT, labels: {}, annotations: { 'metallb.io/address-pool': 'vip' } }
+  const waiting = { apiVersion: 'v1', kind: 'Service', metadata, spec: { type: 'LoadBalancer', ports: [{ port: 80 }] } }
+  for (const serviceAllocation of INVALID_ALLOCATIONS) {
+    const invalid = createPool('vip', `${PRIVATE}/32`, { serviceAllocation })
+    for (const initial of [OPEN_POOL, invalid]) {
+      const api = await playHistory([initial], [(one) => one.apply(invalid, waiting)])
+      const written = JSON.stringify(
+        [...api.eventWrites, ...api.statusWrites].filter(({ object }) => object.namespace === TENANT),
+      )
+      assert.match(written, /IPAddressPool vip spec\.serviceAllocation\.\w+Selectors\[0\]/)
+      assert.ok(!written.includes(MARK), written)
+    }
+  }
+})
