@@ -26,7 +26,22 @@ export function heldBack(held: readonly Held[]): readonly Problem[] {
   })
 }
 
-/** The first error that holds this part back; the first of all errors if this part has none of its own. */
+/**
+ * The first error that holds this part back; the first of all errors if this part has none of its own. Tenants read the result
+ * in the events and conditions of their Services.
+ */
 export function obstacleTo(part: ModelPart, problems: readonly Problem[]): string {
-  return firstErrorOf(problems.filter(({ object }) => partOf(object) === part)) || firstErrorOf(problems)
+  const redacted = problems.map(redactLabels)
+  return firstErrorOf(redacted.filter(({ object }) => partOf(object) === part)) || firstErrorOf(redacted)
+}
+
+/** A tenant could copy the labels that open a pool or an advertisement, so an error in such a selector only says where it is. */
+function redactLabels(problem: Problem): Problem {
+  const [field] = /^.*?\b(?:service|namespace)Selectors\[\d+\](?=\.)/.exec(problem.field) ?? []
+  if (field === undefined) return problem
+  return {
+    ...problem,
+    field,
+    message: 'this selector is invalid; an administrator sees why with: kubectl metallb status',
+  }
 }
