@@ -252,6 +252,18 @@ for (const [requester, loser] of [
   })
 }
 
+test('allocate: two namespaces that share and delete addresses in a full pool cost others only one retained address', () => {
+  const cluster = new Cluster([keeping('192.0.2.1-192.0.2.6')])
+  const keys = [0, 1, 2, 3, 4, 5].map((index) => `bank/s${index}`)
+  retain(cluster, keys)
+  for (let round = 0; round < 5; round++) {
+    const pair = [sharer(`one/s${round}`, 'TCP/1', `key${round}`), sharer(`two/s${round}`, 'TCP/2', `key${round}`)]
+    cluster.apply(...pair)
+    for (const { key } of pair) cluster.delete(key)
+  }
+  assert.equal(keys.filter((key) => !isRetained(cluster, key)).length, 1)
+})
+
 test('Notes: namespaces that reach the total limit push out no address of another one, and leave room for a new one', () => {
   const cluster = afterDeletion([keeping('10.0.0.0/8')])
   for (let count = 0; count < MOST_KEPT.inAll + 500; count++) retain(cluster, [`greedy${count % 25}/s${count}`])
