@@ -10,7 +10,7 @@ import { AddressLists } from './address-lists.ts'
 /** Why an address is not offered. `what` continues a sentence: "192.0.2.1 is". It names nobody, because any tenant may read it. */
 export type Promised =
   | Readonly<{ by: 'reservation'; what: string }>
-  /** `namespace` retains the address. If several do, it lists all of them, so that none can give the address up as its own. */
+  /** `namespace` retains the address. If several do, it lists all of them, separated by commas. */
   | Readonly<{ by: 'kept'; what: string; sinceMs: number; namespace: string }>
 
 export class Promises {

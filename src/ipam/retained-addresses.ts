@@ -7,11 +7,14 @@ const RANK_BITS = 192n
 /**
  * The retained addresses of one pool and family that no Service uses, in the order in which a full pool reassigns them. An
  * address is represented by its rank, which is lowest for the one that has been retained longest. Every call costs O(log n).
+ * If several namespaces retain an address, its `namespace` lists them with commas, and the list counts as one more namespace.
  */
 export class RetainedAddresses {
   readonly #ranksByNamespace = new Map<string, Tree<null>>()
   /** The lowest rank of each namespace. The namespace that retains most comes first. */
   #oldestOfEach: Tree<bigint> = null
+  /** For each namespace, the addresses that it retains together with other namespaces. */
+  readonly #sharedRanks = new Map<string, Tree<null>>()
   #size = 0
 
   get size(): number {
@@ -32,14 +35,21 @@ export class RetainedAddresses {
   }
 
   /**
-   * Returns the rank of the address that a Service of this namespace gets from a full pool: the oldest of its own namespace, or
-   * else the oldest of the namespace that retains most. Undefined if no address is retained.
+   * Returns the rank of the address that a Service of this namespace gets from a full pool: the oldest of its own namespace, then
+   * the oldest that it retains together with others, or else the oldest of the namespace that retains most. Without the second step,
+   * a tenant with two namespaces could take one address after the other. Undefined if no address is retained.
    */
   findNext(namespace: string): bigint | undefined {
-    return first(this.#ranksByNamespace.get(namespace) ?? null)?.key ?? first(this.#oldestOfEach)?.value
+    const own = this.#ranksByNamespace.get(namespace) ?? this.#sharedRanks.get(namespace) ?? null
+    return first(own)?.key ?? first(this.#oldestOfEach)?.value
   }
 
   #update(namespace: string, change: (ranks: Tree<null>) => Tree<null>): void {
+    for (const member of namespace.includes(',') ? namespace.split(',') : []) {
+      const ranks = change(this.#sharedRanks.get(member) ?? null)
+      if (ranks === null) this.#sharedRanks.delete(member)
+      else this.#sharedRanks.set(member, ranks)
+    }
     const before = this.#ranksByNamespace.get(namespace) ?? null
     const [oldCount, oldRank] = [sizeOf(before), first(before)?.key]
     if (oldRank !== undefined) this.#oldestOfEach = remove(this.#oldestOfEach, buildKey(oldCount, oldRank))

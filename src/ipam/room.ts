@@ -90,13 +90,14 @@ export class Room {
   }
 
   /**
-   * Compares the harm of giving an address to a Service of this namespace: 0 if it is not retained, 1 if that namespace retains
-   * it, and otherwise above 1, the lower the more addresses its owner retains here.
+   * Compares the harm of giving an address to a Service of this namespace: 0 if it is not retained, 1 if that namespace alone
+   * retains it, 2 if it does so with others, and otherwise above 2, the lower the more addresses its owner retains here.
    */
   measureReassignment(bits: bigint, namespace: string): number {
     const mark = this.#taken.get(bits)
     if (mark?.by !== 'kept') return 0
-    return mark.namespace === namespace ? 1 : 1 + 1 / Math.max(1, this.#kept.count(mark.namespace))
+    if (mark.namespace === namespace) return 1
+    return mark.namespace.split(',').includes(namespace) ? 2 : 2 + 1 / Math.max(1, this.#kept.count(mark.namespace))
   }
 
   /** The free addresses, in the order in which they are given. */
