@@ -9,6 +9,7 @@ import { Allocator, type Applicant } from './allocator.ts'
 const [OWNED, OTHER] = ['192.0.2.1', '192.0.2.2']
 const POOLS = [pool('p', '192.0.2.1-192.0.2.9', { keepMs: 3_600_000 })]
 const askFor = (address: string) => asks({ loadBalancerIPs: address })
+const createRival = (more: Partial<Service> | null) => (more ? [service('tenant/x', more)] : [])
 
 /** Reconciles each batch of Services, with the status that they have, in one pass. Returns the allocator afterwards. */
 function reconcileBatches(...batches: readonly (readonly Service[])[]): Allocator<Applicant> {
@@ -43,7 +44,6 @@ const RIVALS: readonly (readonly [string, Partial<Service> | null, Partial<Servi
 for (const [loss, fields, isBack] of LOSSES) {
   test(`Allocator: no older Service of another namespace gets the address of a Service that ${loss}`, () => {
     for (const [name, before, change] of RIVALS) {
-      const createRival = (more: Partial<Service> | null) => (more ? [service('tenant/x', more)] : [])
       const { ledger } = reconcileBatches(
         [service('bank/web', { ...holds(OWNED), createdMs: 1 }), ...createRival(before)],
         [service('bank/web', { ...fields, createdMs: 1 }), ...createRival(change)],
