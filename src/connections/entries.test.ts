@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import * as fc from 'fast-check'
 import { type Ip, parseIp } from '../lib/ip.ts'
 import { type Cidr, parseCidr } from '../lib/prefix.ts'
-import { type ConnectionList, decodeReport, encodePut } from './codec.ts'
+import { type AdmittedLink, type ConnectionList, decodeReport, encodeLinkPut, encodePut, entryKey } from './codec.ts'
 import { Entries } from './entries.ts'
 
 const ip = (text: string): Ip => parseIp(text) ?? assert.fail(text)
@@ -137,3 +138,38 @@ test('Entries: a namespace at its limit gets only rejects and no retained copies
   entries.set('tenant/s3', listFor(3))
   assert.deepEqual([entries.size, entries.overQuota.size], [4 + 4 + 4, 0])
 })
+
+/** A list for one port of the address, with these roles of the interface `ext`. */
+const admitting = (port: number, roles: readonly AdmittedLink['role'][], ask = [ip('10.0.0.1')]): ConnectionList => ({
+  finds: [{ ip: ADDRESS, port, ask, links: roles.map((role) => ({ name: 'ext', role })) }],
+  rejects: [],
+})
+
+for (const role of ['asymmetric', 'transit'] as const) {
+  test(`Entries writes the role ${role} only while all lists that forward for the address have it`, () => {
+    const key = entryKey(encodeLinkPut(ADDRESS, { name: 'ext', role }))
+    const [loose, strict] = [admitting(80, [role]), admitting(81, ['ingress'])]
+    const choices = [NONE, loose, strict, admitting(82, [role], [])]
+    const step = fc.record({
+      service: fc.constantFrom('a', 'b', 'c'),
+      list: fc.constantFrom(...choices),
+      isRetained: fc.boolean(),
+    })
+    const property = fc.property(fc.array(step), (steps) => {
+      const [entries, lists] = [new Entries(), new Map<string, ConnectionList>()]
+      let isWritten = false
+      for (const { service, list, isRetained } of steps) {
+        const copy = `${service} copy`
+        entries.set(copy, NONE)
+        if (isRetained) entries.retain(service, copy)
+        lists.set(copy, (isRetained && lists.get(service)) || NONE).set(service, list)
+        entries.set(service, list)
+        for (const record of entries.takeChanges()) if (entryKey(record) === key) isWritten = record[0] === 2
+        const present = new Set(lists.values())
+        const expected = present.has(loose) && !present.has(strict)
+        assert.deepEqual([isWritten, entries.all().map(entryKey).includes(key)], [expected, expected])
+      }
+    })
+    fc.assert(property)
+  })
+}

@@ -175,6 +175,33 @@ test('Finder admits packets on the advertised interface only, and follows its rp
   assert.deepEqual(await listLinks(), ['ingress eth0'])
 })
 
+test('Finder reports connections that its reverse-path check keeps from being forwarded', async (t) => {
+  const running = await starting(t, [1, 2, 3])
+  const { objects, links, strictLinks, finder } = running
+  const listTargets = await finishStart(running)
+  const readLimitation = async (nodesOnExt: readonly number[]) => {
+    finder.topology.updateOthers(
+      nodesOnExt.map((at) => ({
+        name: `node-${at}`,
+        forwarding: { addresses: [parseIp(`172.16.0.${at}`) ?? assert.fail()], isStrict: false },
+      })),
+    )
+    finder.refresh()
+    await listTargets()
+    return finder.limitation ?? ''
+  }
+  links.replace([UPLINK, { ...UPLINK, index: 3, name: 'ext0', addresses: [{ address: '172.16.0.1', prefixBits: 24 }] }])
+  assert.equal(await readLimitation([]), '')
+  objects.delete('L2Advertisement', 'metallb-system', 'a')
+  objects.apply(bgp('a'), peer('router', { peerAddress: '172.16.0.254' }))
+  assert.match(await readLimitation([]), /^connections to 10.0.0.1 that arrive on ext0 .* route .* uses eth0/)
+  strictLinks.add('ext0')
+  assert.equal(await readLimitation([]), '', 'the host drops such packets anyway')
+  assert.match(await readLimitation([2]), /^connections to 10.0.0.1 that other nodes forward to eth0 /)
+  strictLinks.clear()
+  assert.equal(await readLimitation([2, 3]), '')
+})
+
 test('Finder follows the source ranges of a Service as a speaker keeps it, and reports too many', async (t) => {
   const running = await starting(t, [2])
   const listTargets = await finishStart(running)
