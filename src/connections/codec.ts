@@ -172,6 +172,19 @@ export function isRejectPut(put: Buffer): boolean {
   return (put.readUInt8(1) & TYPE_MASK) === TYPES.port && put.readUInt16BE(2) === 0
 }
 
+/** Whether a `put` admits packets on an interface after only the loose reverse-path check. */
+export function isLoosePut(put: Buffer): boolean {
+  const type = put.readUInt8(1) & TYPE_MASK
+  return type === TYPES.transit || type === TYPES.asymmetric
+}
+
+/** Returns the `entryKey` of the ICMP entry for the address of a `put`. */
+export function getIcmpKey(put: Buffer): string {
+  const icmp = Buffer.from(put).fill(0, 2, 4)
+  icmp.writeUInt8((put.readUInt8(1) & FAMILY_MASK) | TYPES.icmp, 1)
+  return entryKey(icmp)
+}
+
 /** Encodes `delete` for the entry of a `put`. */
 export function encodeDelete(put: Buffer): Buffer {
   return Buffer.from(put)

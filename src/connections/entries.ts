@@ -8,6 +8,8 @@ import {
   encodePut,
   encodeSourcePut,
   entryKey,
+  getIcmpKey,
+  isLoosePut,
   isRejectPut,
 } from './codec.ts'
 
@@ -25,6 +27,8 @@ export class Entries {
   readonly #records = new Map<string, string[]>()
   /** The names in `#lists` that `retain` has made. */
   readonly #copies = new Set<string>()
+  /** By the key of an address's ICMP entry, its interface records with a loose reverse-path check. Most nodes have none. */
+  readonly #looseRecords = new Map<string, readonly string[]>()
   readonly #changes = new Map<string, Buffer>()
   readonly #quota: TenantQuota
   /** The Services whose forwarding entries were left out, because their namespace had reached its limit when they were set. */
@@ -93,7 +97,17 @@ export class Entries {
 
   /** Returns a `put` for each entry. */
   all(): Buffer[] {
-    return [...this.#records.values()].map((records) => Buffer.from(records.at(-1) ?? '', 'latin1'))
+    const puts = [...this.#records.values()].map((records) => Buffer.from(records.at(-1) ?? '', 'latin1'))
+    return puts.filter((put) => !isLoosePut(put) || this.#isUnanimous(put))
+  }
+
+  /**
+   * A loose check is safe only if every copy stays in the network in which the packet arrived. The kernel applies it to all
+   * ports of the address, so all lists with forwarding targets must have it. Each of those lists has one ICMP record.
+   */
+  #isUnanimous(loosePut: Buffer): boolean {
+    const count = this.#records.get(entryKey(loosePut))?.length
+    return count !== undefined && count === this.#records.get(getIcmpKey(loosePut))?.length
   }
 
   #change(record: string, change: (all: readonly string[]) => string[]): void {
@@ -104,6 +118,18 @@ export class Entries {
     if (last === undefined) this.#records.delete(key)
     else this.#records.set(key, all)
     this.#changes.set(key, last === undefined ? encodeDelete(put) : Buffer.from(last, 'latin1'))
+    if (isLoosePut(put)) {
+      const icmpKey = getIcmpKey(put)
+      const others = (this.#looseRecords.get(icmpKey) ?? []).filter((other) => other !== record)
+      if (last !== undefined) others.push(record)
+      if (others.length > 0) this.#looseRecords.set(icmpKey, others)
+      else this.#looseRecords.delete(icmpKey)
+    }
+    // Only the key of an ICMP entry can be found in `#looseRecords`.
+    for (const loose of isLoosePut(put) ? [record] : (this.#looseRecords.get(key) ?? [])) {
+      const loosePut = Buffer.from(loose, 'latin1')
+      this.#changes.set(entryKey(loosePut), this.#isUnanimous(loosePut) ? loosePut : encodeDelete(loosePut))
+    }
   }
 }
 
@@ -112,7 +138,11 @@ function encodeList({ finds, rejects }: ConnectionList): readonly string[] {
   // All ports of an address have the same targets, so any of them gives those of its ICMP errors.
   const byAddress = new Map(finds.map((entry) => [`${entry.ip.family} ${entry.ip.bits}`, entry]))
   for (const { ip, ask } of byAddress.values()) if (ask.length > 0) puts.push(encodeIcmpPut(ip, ask))
-  for (const { ip, links = [] } of byAddress.values()) puts.push(...links.map((link) => encodeLinkPut(ip, link)))
+  for (const { ip, ask, links = [] } of byAddress.values()) {
+    const linkPuts = links.map((link) => encodeLinkPut(ip, link))
+    // A list without targets says nothing about where copies go, so it must not relax the check for another list.
+    puts.push(...linkPuts.filter((put) => ask.length > 0 || !isLoosePut(put)))
+  }
   for (const { ip, port, sourceRanges = [] } of finds) {
     puts.push(...sourceRanges.map((range) => encodeSourcePut(ip, port, range)))
   }

@@ -37,6 +37,33 @@ export function listAdmittedLinks({ ingress, own, egress, isAsymmetric }: LinkAd
   return links.filter(({ name }) => isEncodableLinkName(name))
 }
 
+/**
+ * Explains which connections to `address` the result of `listAdmittedLinks` keeps from being forwarded although the host accepts
+ * their packets, and what to do. Returns null if there are none. `defaultLink` is the interface of the IPv4 default route.
+ * `hasTransitSenders`: some node that announces the address reaches this one only by `own`.
+ */
+export function explainRefusedLinks(
+  address: string,
+  { ingress, own, egress, isAsymmetric }: LinkAdmissionInput,
+  { defaultLink, hasTransitSenders }: Readonly<{ defaultLink: string | null; hasTransitSenders: boolean }>,
+): string | null {
+  const leaves = (link: string) => egress.some((name) => name !== link)
+  const remedy = 'announce the address on one interface, on which all nodes have addresses in one network'
+  const isRoutedBack = defaultLink === null || ingress.includes(defaultLink)
+  const strict = isRoutedBack ? undefined : ingress.find((name) => leaves(name) && isAsymmetric(name))
+  if (strict !== undefined) {
+    return (
+      `connections to ${address} that arrive on ${strict} are not forwarded if the route to their client uses ${defaultLink}; ` +
+      `${remedy}, or route the clients by ${strict} and set rp_filter=1 there`
+    )
+  }
+  if (own === undefined || ingress.includes(own) || !hasTransitSenders || !leaves(own)) return null
+  return (
+    `connections to ${address} that other nodes forward to ${own} are not forwarded further, because only some nodes ` +
+    `share a network on the announcing interface; ${remedy}`
+  )
+}
+
 /** `ranges` is undefined if any source is allowed. `isTruncated`: some allowed sources are missing from it. */
 export type AdmittedSources = Readonly<{ ranges: readonly Cidr[] | undefined; isTruncated: boolean }>
 

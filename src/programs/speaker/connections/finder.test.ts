@@ -129,6 +129,7 @@ test('Finder forwards in the advertised network, and leaves out a node that woul
   const outside: Link = { ...UPLINK, index: 3, name: 'ext0', addresses: [{ address: '172.16.0.1', prefixBits: 24 }] }
   links.replace([UPLINK, outside])
   objects.apply(l2('a', { interfaces: ['ext0'] }))
+  strictLinks.add('ext0')
   assert.deepEqual([(await listTargets())?.[0], finder.limitation], ['192.168.1.2', null])
   strictLinks.add('eth0')
   finder.refresh()
@@ -181,9 +182,12 @@ test('Finder reports connections that its reverse-path check keeps from being fo
   const listTargets = await finishStart(running)
   const readLimitation = async (nodesOnExt: readonly number[]) => {
     finder.topology.updateOthers(
-      nodesOnExt.map((at) => ({
+      [2, 3].map((at) => ({
         name: `node-${at}`,
-        forwarding: { addresses: [parseIp(`172.16.0.${at}`) ?? assert.fail()], isStrict: false },
+        forwarding: {
+          addresses: [parseIp(`172.16.${nodesOnExt.includes(at) ? 0 : at}.${at}`) ?? assert.fail()],
+          isStrict: false,
+        },
       })),
     )
     finder.refresh()

@@ -5,7 +5,7 @@ import type { ConnectionRules } from '../../../connections/client.ts'
 import type { ConnectionList, ConnectionSearch } from '../../../connections/codec.ts'
 import type { NamePattern } from '../../../l2/scan.ts'
 import { type Clock, within } from '../../../lib/clock.ts'
-import { type Family, parseIp } from '../../../lib/ip.ts'
+import { type Family, formatIp, parseIp } from '../../../lib/ip.ts'
 import { type Link, type Links, networksOf } from '../../../lib/net.ts'
 import type { Model } from '../../../model/model.ts'
 import { type AnnouncedService, keptPorts } from '../../../model/service.ts'
@@ -16,7 +16,7 @@ import type { Site, World } from '../../../plan/world.ts'
 import type { Known } from '../catalog.ts'
 import type { Plans } from '../planner.ts'
 import { AddressHistory } from './address-history.ts'
-import { explainTruncatedSources, listAdmittedLinks, listAdmittedSources } from './admission.ts'
+import { explainRefusedLinks, explainTruncatedSources, listAdmittedLinks, listAdmittedSources } from './admission.ts'
 import { chooseTargets, explainFiltered, type ForwardingTargets } from './forwarding-targets.ts'
 import { findIngressLinks } from './ingress-links.ts'
 import type { Presence } from './presence.ts'
@@ -39,7 +39,7 @@ export type FinderOptions = Readonly<{
 }>
 
 /** The interfaces on which the packets of an address arrive, and by which their copies leave. */
-type PacketPath = Pick<ForwardingTargets, 'ingress' | 'egress'>
+type PacketPath = Pick<ForwardingTargets, 'ingress' | 'egress'> & Readonly<{ hasTransitSenders: boolean }>
 
 /** A node without its rules would reset the connections that come with an address, so it waits for them. Not longer than this. */
 const FIRST_RULES_MS = 2000
@@ -146,7 +146,7 @@ export class Finder {
       const { family } = search.ip
       const { ranges, isTruncated } = listAdmittedSources(service.sourceRanges ?? [], family, ports.length)
       if (isTruncated) this.#filtered.set(service.key, explainTruncatedSources(service.key))
-      const entry = this.#describeEntry(search, paths[family])
+      const entry = this.#describeEntry(service.key, search, paths[family])
       return ports.map(({ port }) => ({ ...entry, port, sourceRanges: ranges }))
     })
     rules.set(service.key, { finds: all, rejects })
@@ -169,15 +169,22 @@ export class Finder {
   }
 
   /** Returns what all ports of an address share: the target of each hop, and the interfaces on which packets are forwarded. */
-  #describeEntry({ ip, ask, returnTo }: Search, path: PacketPath | undefined): Omit<ConnectionSearch, 'port'> {
+  #describeEntry(
+    key: string,
+    { ip, ask, returnTo }: Search,
+    path: PacketPath | undefined,
+  ): Omit<ConnectionSearch, 'port'> {
     const targets = returnTo && ask.length > 0 ? [...ask, returnTo] : ask
-    const links = listAdmittedLinks({
+    const admission = {
       ingress: path?.ingress ?? [],
       own: path?.egress.get(this.#options.node),
       egress: targets.map(({ name }) => path?.egress.get(name)),
-      isAsymmetric: (link) => this.topology.isAsymmetric(link),
-    })
-    return { ip, ask: targets.map(({ address }) => address), links }
+      isAsymmetric: (link: string) => this.topology.isAsymmetric(link),
+    }
+    const routing = { defaultLink: this.topology.defaultLink, hasTransitSenders: path?.hasTransitSenders === true }
+    const refused = explainRefusedLinks(formatIp(ip), admission, routing)
+    if (refused !== null && !this.#filtered.has(key)) this.#filtered.set(key, refused)
+    return { ip, ask: targets.map(({ address }) => address), links: listAdmittedLinks(admission) }
   }
 
   async #begin(): Promise<void> {
@@ -233,10 +240,16 @@ export class Finder {
       segments[ip.family] = this.#getSegment(targets, world)
       // Layer 2 announces nothing on an excluded interface.
       const isAnnounced = (link: string) => bgp.length > 0 || excludeInterfaces.every((one) => link.search(one) < 0)
-      paths[ip.family] = { ingress: targets.ingress.filter(isAnnounced), egress: targets.egress }
       // A node that is known to be outside the Layer 2 network of the address has none of its connections.
       const isOutside = (name: string) => bgp.length === 0 && targets.hasOwnAddress && published.has(name)
       const isSelected = (name: string) => [...l2, ...bgp].some(({ nodes }) => nodes.has(name))
+      const { egress } = targets
+      const own = egress.get(node)
+      const isSender = (name: string) =>
+        name !== node && egress.get(name) === own && isSelected(name) && published.has(name)
+      const isSplit = bgp.length > 0 && targets.hasOwnAddress && own !== targets.ingress[0]
+      const hasTransitSenders = isSplit && egress.keys().some(isSender)
+      paths[ip.family] = { ingress: targets.ingress.filter(isAnnounced), egress, hasTransitSenders }
       const missed = targets.filtered.filter(
         (name) => isSelected(name) && !isOutside(name) && this.#asksOn(name, world) !== undefined,
       )
