@@ -63,6 +63,9 @@ export class ZoneBuilder {
         if (shouldDefer(claim.source, setup)) found.failing.add(hostname)
       }
       const hasAllRemoteNames = this.#addRemoteNames(found, { zone, setup, owners })
+      // A remote wildcard must not answer for the hostnames of another cluster that were left out.
+      for (const hostname of hasAllRemoteNames ? [] : found.names.keys())
+        if (hostname.startsWith('*.') && !owners.has(hostname)) found.failing.add(hostname)
       zones.set(zone, contentOf(zone, setup, { ...found, isComplete: isEveryClusterRead && hasAllRemoteNames }))
     }
     return { ...hostnames, zones }
