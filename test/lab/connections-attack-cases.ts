@@ -130,6 +130,7 @@ test('a transit interface takes only copies, and an asymmetric one any routable 
   await tellSecond({ links: [UPLINK, { name: 'side', role: 'transit' }] })
   assert.equal(await countCopies('stranger', buildProbes([...CLIENT, ...STRANGER], [64, 10])), 0)
   assert.equal(await countCopies('stranger', buildProbes(CLIENT, [9, 8])), 16)
+  assert.equal(await countCopies('stranger', buildProbes(NODE, ALL_TTLS)), 0)
   await tellSecond({ links: [{ name: 'side', role: 'asymmetric' }] })
   assert.equal(await countCopies('stranger', buildProbes(CLIENT, [64])), 8)
   assert.equal(await countCopies('stranger', buildProbes(NODE, ALL_TTLS)), 0)
@@ -152,6 +153,7 @@ test('only segments from the source ranges of their port are forwarded, and ICMP
   const denied = ['198.51.100.15', '198.51.100.32', '203.0.113.8', '80.0.0.1', 'fd01:0:0:20::', 'fd03::8']
   assert.equal(await countCopies('router', buildSegments(allowed, 80, SEARCHED_TTLS)), 24)
   assert.equal(await countCopies('router', buildSegments(denied, 80, ALL_TTLS)), 0)
+  assert.equal(await countCopies('stranger', buildSegments(allowed, 80, ALL_TTLS)), 0)
   assert.equal(await countCopies('router', buildSegments(denied, 81, [64])), 6)
   assert.equal(
     await countCopies(
@@ -257,3 +259,15 @@ for (const [title, sources, size, dataBytes] of [
     assert.ok(frames > 0 && frames <= allowed, `${frames} frames, ${allowed} allowed`)
   })
 }
+
+test('one client gets a quarter of the byte limit', async () => {
+  await second.rules.remove()
+  await second.restart([PROGRAM, `--packets-per-second=${LIMIT}`])
+  await second.tell()
+  const segment = buildSegment({ source: 'fd03::1', dataBytes: 60_000 })
+  const packets = [1, 2, 3, 4].flatMap((id) => splitIntoFragments(segment, 1448, id))
+  const startMs = performance.now()
+  const frames = await countCopies('router', packets)
+  const allowed = 1.05 * (LIMIT / 4) * (1 + (performance.now() - startMs) / 1000) + 46
+  assert.ok(frames > 0 && frames <= allowed, `${frames} frames, ${allowed} allowed`)
+})

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Connection forwarding with real speakers, on nodes with two networks and a strict reverse-path filter. The InternalIPs are
- * on `mgmt`, and the Service addresses are advertised on `uplink`. Run by connections.long.test.ts. Each test continues
- * from the state that the previous one left.
+ * Connection forwarding with real speakers, on nodes with two networks. The InternalIPs are on `mgmt`, and the Service addresses
+ * are advertised on `uplink`. Run by connections.long.test.ts. Each test continues from the state that the previous one left.
+ *
+ * Without arguments, the reverse-path filter is strict. With `transit`, the nodes share no network on `uplink`, so copies go
+ * by `mgmt`. With `asymmetric`, the default route uses a third interface.
  */
 import assert from 'node:assert/strict'
 import { mkdirSync, renameSync, writeFileSync } from 'node:fs'
@@ -31,6 +33,7 @@ const LAUNCHER = join(import.meta.dirname, '../../bin/metallb')
 const DIRECTORY = sandboxDirectory() ?? ''
 const MANIFESTS = join(DIRECTORY, 'manifests')
 const NODES = [1, 2] as const
+const [IS_TRANSIT, IS_ASYMMETRIC] = ['transit', 'asymmetric'].map((name) => process.argv.includes(name))
 
 /** The Service that has the addresses, the nodes of its Pods, and the drained node. */
 type ClusterState = Readonly<{ service: string; pods: readonly number[]; drained?: number }>
@@ -78,6 +81,18 @@ async function openConnections(): Promise<Socket[]> {
   return sockets
 }
 
+/** Gives a node its own network with the router, on the given interfaces of both, and routes by it. */
+async function routeBy(node: number, [link, routerLink]: readonly [string, string], network: number): Promise<void> {
+  const [ipv4, ipv6] = [`10.${network}.0.`, `fd${network}::`]
+  await configure('router', addressed(routerLink, `${ipv4}254/24`, `${ipv6}254`))
+  await configure(`node-${node}`, [
+    `address flush dev ${link} scope global`,
+    ...addressed(link, `${ipv4}1/24`, `${ipv6}1`),
+    `route replace default via ${ipv4}254`,
+    `route replace ::/0 via ${ipv6}254`,
+  ])
+}
+
 const writers = await buildScene()
 after(leave)
 await configure(
@@ -85,6 +100,11 @@ await configure(
   ADDRESSES.map((address) => `route add ${address} dev switch`),
 )
 await configure('node-1', ['link add mgmt type veth peer name mgmt netns node-2'])
+if (IS_TRANSIT) await routeBy(2, ['uplink', 'switch'], 20)
+for (const node of IS_ASYMMETRIC ? NODES : []) {
+  await configure('router', [`link add back${node} type veth peer name back netns node-${node}`])
+  await routeBy(node, ['back', `back${node}`], 30 + node)
+}
 mkdirSync(MANIFESTS)
 writeManifests({ service: 'old', pods: [1] })
 await Promise.all(
@@ -92,7 +112,7 @@ await Promise.all(
     const host = `node-${node}`
     const writer = writers[node - 1] ?? assert.fail()
     await configure(host, addressed('mgmt', `10.9.0.${node}/24`, `fd09::${node}`))
-    await run(inside(host, 'sysctl', '-w', 'net.ipv4.conf.all.rp_filter=1'))
+    await run(inside(host, 'sysctl', '-w', `net.ipv4.conf.all.rp_filter=${IS_TRANSIT || IS_ASYMMETRIC ? 2 : 1}`))
     await writer.restart()
     const place = ['--manifests', MANIFESTS, '--node-name', host, '--run-dir', join(DIRECTORY, `run-${node}`)]
     const flags = [
@@ -111,9 +131,10 @@ await Promise.all(
 )
 
 test('connections survive when their address moves to a Service with policy Local on another node', async () => {
-  await eventually('node-2 forwards to the addresses of node-1 on the advertised network', async () => {
+  await eventually('node-2 forwards to the addresses of node-1', async () => {
     const ruleset = await listed('node-2', 'ruleset')
-    return ruleset.includes(': 10.0.0.1') && ruleset.includes(': fd00::1')
+    const targets = IS_TRANSIT ? ['10.9.0.1', 'fd09::1'] : ['10.0.0.1', 'fd00::1']
+    return targets.every((target) => ruleset.includes(`: ${target}`))
   })
   const sockets = await openConnections()
   writeManifests({ service: 'new', pods: [2] })

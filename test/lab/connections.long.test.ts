@@ -11,6 +11,12 @@ test('connection forwarding with real speakers on two networks (connections-spea
   await runScript([join(import.meta.dirname, 'connections-speaker-cases.ts')])
 })
 
+for (const role of ['transit', 'asymmetric']) {
+  test(`connection forwarding with real speakers and the interface role ${role} (connections-speaker-cases.ts)`, async () => {
+    await runScript([join(import.meta.dirname, 'connections-speaker-cases.ts'), role])
+  })
+}
+
 test('connection forwarding against forged packets (connections-attack-cases.ts, in a sandbox)', async () => {
   await runScript([join(import.meta.dirname, 'connections-attack-cases.ts')])
 })
