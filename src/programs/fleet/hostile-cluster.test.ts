@@ -226,11 +226,13 @@ test('Fleet bounds the record sets that deep remote hostnames add', async () => 
   assert.ok(length > 1000 && length <= 2 * MAX_REMOTE_LABELS + 2, `${length} record sets`)
 })
 
+const listDeepHostnames = (at: number) =>
+  Array.from({ length: 8 }, (_, one) => `${'x.'.repeat(100)}n${at}-${one}.${ZONE}`)
+
 test('Fleet does not let a remote wildcard answer for a hostname of another cluster that it could not store', async () => {
   const spec = { clusters: [{ name: 'evil' }] }
   const status = { cluster: 'evil', traffic: 'evil', endpoints: 1, announces: true, rank: 0, connected: true }
   const members = [{ cluster: 'evil', health: 'Up', addresses: [ALLOWED] }]
-  const deep = (at: number) => Array.from({ length: 8 }, (_, one) => `${'x.'.repeat(100)}n${at}-${one}.${ZONE}`)
   const many = Array.from({ length: 99 }, (_, at) => `number-${at}.${ZONE}`)
   for (const [floods, others] of [
     [Math.ceil(MAX_REMOTE_LABELS / 800), []],
@@ -242,7 +244,7 @@ test('Fleet does not let a remote wildcard answer for a hostname of another clus
     store(ONLY_IN_EVIL, [`*.${ZONE}`])
     await world.settle()
     assert.equal(world.get('a').resolve(`new.${ZONE}`), ALLOWED)
-    for (let at = 0; at < floods; at++) store(`bank/flood-${at}`, deep(at))
+    for (let at = 0; at < floods; at++) store(`bank/flood-${at}`, listDeepHostnames(at))
     await world.settle()
     world.get('b').apply(OURS, { ...OUR_SPEC, hostnames: [`new.${ZONE}`, ...others] })
     await world.settle()
