@@ -144,9 +144,11 @@ export class Term {
   announced(key: string, condition: Condition): void {
     const entry = this.#options.services.get(key)
     if (!entry) return
-    entry.announced = condition
     const { status, reason, message } = condition
-    if (status === 'False') {
+    // The watch event of an earlier write can arrive while this condition is pending, and then it is decided a second time.
+    const isRepeated = entry.announced?.reason === reason && entry.announced.message === message
+    entry.announced = condition
+    if (status === 'False' && !isRepeated) {
       const event = warning('notAnnounced', `${message} (${reason})`)
       this.#tell(entry, isIntended(reason) ? { ...event, type: 'Normal' } : event, { code: reason })
     }
