@@ -35,5 +35,11 @@ test('a silent machine, a filter on the switch, kube-proxy without strictARP and
     ],
   )
   const learnt = await scene.host('visitor').run(['ip', '-4', 'neighbour'])
-  assert.match(learnt.trim(), new RegExp(`^198.18.255.2 dev eth0 lladdr ${scene.macOf('node-2')} \\w+$`))
+  // node-1 probes the address as well if it starts well before node-2. Each entry must be right, whoever caused it.
+  const entries = learnt.match(/^\S+ dev eth0 lladdr \S+/gm) ?? []
+  const [first, second] = nodes.map((node, at) => `198.18.255.${at + 1} dev eth0 lladdr ${scene.macOf(node)}`)
+  assert.deepEqual(
+    entries.filter((entry) => entry !== first),
+    [second],
+  )
 })
