@@ -3,9 +3,9 @@
 import { afterEach, beforeEach, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { observed } from '../../lab/cluster/observe.ts'
-import { ADDRESS } from '../../lab/fleet/objects.ts'
+import { ADDRESS, HOSTNAME } from '../../lab/fleet/objects.ts'
 import { GLOBAL_SERVICES } from '../../lab/fleet/watching.ts'
-import { namesLeadTo, Visitors } from '../../lab/fleet/ways.ts'
+import { Visitors } from '../../lab/fleet/ways.ts'
 import { until } from '../../lab/wait.ts'
 import { listAt, textAt } from '../../src/lib/unchecked.ts'
 import { a, allIsWell, allLeadTo, applyTo, b, c, globalServices, says } from './fleet-faults-open.ts'
@@ -25,6 +25,10 @@ afterEach(async () => await visitors.stop())
 async function bSees(reason: string): Promise<void> {
   const holds = (object: unknown) => textAt(listAt(object, 'status', 'conditions')[0], 'reason') === reason
   await observed(b.server.client, { path: GLOBAL_SERVICES, name: 'site' }, holds, `b sees ${reason}`)
+}
+
+async function answersServfail(): Promise<true | undefined> {
+  return (await scene.client.run(['dig', `@${c.plan.address}`, HOSTNAME])).includes('status: SERVFAIL') || undefined
 }
 
 test('the API server of a is away and its application works: all ways go on leading to a', async () => {
@@ -82,7 +86,8 @@ test('a is drained and its API server is upgraded, and then b is lost: all ways 
   await visitors.reach(b)
   await b.lose()
   await allLeadTo(a, [a])
-  await namesLeadTo(scene, [a], [c])
+  // c is no member and can read neither a nor b. It must not guess, and SERVFAIL makes resolvers ask a's DNS server.
+  await until(answersServfail, () => 'the DNS server of cluster c does not answer SERVFAIL', PATIENCE_MS)
   await visitors.reach(a)
   await visitors.stayWith([a])
 })
