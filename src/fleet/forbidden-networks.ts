@@ -16,9 +16,9 @@ export const FORBIDDEN_NETWORKS: Readonly<Record<string, string>> = {
   '192.0.0.0/24': 'reserved',
   '224.0.0.0/4': 'a multicast address',
   '240.0.0.0/4': 'reserved',
-  '::/8': 'reserved, as a loopback address is, or one that contains an IPv4 address',
-  '2001::/32': 'one that contains an IPv4 address',
-  '2002::/16': 'one that contains an IPv4 address',
+  '::/8': 'in the special-purpose network ::/8 (loopback, IPv4-mapped, NAT64)',
+  '2001::/32': 'a Teredo address',
+  '2002::/16': 'a 6to4 address',
   'fe80::/10': 'link-local',
   'ff00::/8': 'a multicast address',
   // Where clouds give credentials to whoever asks, beside link-local addresses.

@@ -41,9 +41,11 @@ function* findForbiddenAddresses(pool: Pool, object: KubeObject): Generator<Prob
   for (const block of pool.blocks) {
     const forbidden = FORBIDDEN_RANGES.find(({ range }) => overlap(range, block.range))
     if (!forbidden) continue
-    const { family, first } = forbidden.range
+    const { family, first, last } = forbidden.range
     const ip = formatIp({ family, bits: first > block.range.first ? first : block.range.first })
-    const message = `${quote(block.text)} contains ${ip}, which is ${forbidden.what}; the admission policy lets no Service get such an address, so remove these addresses from the pool`
+    const lastIp = formatIp({ family, bits: last < block.range.last ? last : block.range.last })
+    const addresses = ip === lastIp ? ip : `${ip}-${lastIp}`
+    const message = `${quote(block.text)} contains ${ip}, which is ${forbidden.what}; our ValidatingAdmissionPolicy rejects such addresses, so a Service that is allocated one stays pending; remove ${addresses} from the pool`
     yield warning(object, { field: fieldOf(block, object), code: 'poolHasForbiddenAddresses', message })
   }
 }
