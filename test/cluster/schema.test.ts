@@ -115,6 +115,7 @@ const LARGE = /^BGPAdvertisement v1beta1 spec\.aggregationLength(?:V6)?: -?\d{10
 const ON_PURPOSE: readonly RegExp[] = [
   // The server takes a list for a time. Only programs write this status.
   /^ConfigurationState v1beta1 status\.conditions\.0\.lastTransitionTime: \[.*\]: only we refuse it/,
+  /^GlobalService v1alpha1 status\.lastHeartbeatTime: \[.*\]: only we refuse it/,
   // Conditions of one type twice: nobody reads this status from a file.
   /^ConfigurationState v1beta1 status\.conditions: .* only the server refuses it: .* Duplicate value/,
 ]
