@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Faults of three clusters with routers, DNS servers and balancers. The tests are one story, which fleet-faults.test.ts runs. */
+/** Faults of three clusters with routers, DNS servers and balancers. The tests are one story, which fleet-faults.long.test.ts runs. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { BALANCER } from '../../lab/fleet/objects.ts'

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Faults during the maintenance of one of three clusters. The tests are one story, which fleet-faults.long.test.ts runs. */
+/** Faults during the maintenance of one of three clusters. The tests are one story, which fleet-faults-upgrade.long.test.ts runs. */
 import { afterEach, beforeEach, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { observed } from '../../lab/cluster/observe.ts'

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Floods of the ring's port with forged addresses: connections that are never finished, and datagrams. Run by attacks.test.ts. */
+/** Floods of the ring's port with forged addresses: connections that are never finished, and datagrams. Run by attacks.long.test.ts. */
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'

@@ -15,7 +15,3 @@ test('a stranger connects to the port of the ring, with real packets (attacks-co
   await runScript([script, JSON.stringify(quota.within)])
   assert.equal(quota.kills(), 0, 'speakers killed for their memory')
 })
-
-test('speakers whose port is flooded, with real packets (attacks-further-cases.ts, in a sandbox)', async () => {
-  await runScript([join(import.meta.dirname, 'attacks-further-cases.ts')])
-})
