@@ -21,7 +21,7 @@ const STEP_MS = 500
 const SETTLED_MS = 2 * LEASE_MS + 10_000
 
 /** An API server that answers within this time must cause no outage. */
-const SLOW_MS = 3000
+const SLOW_MS = 5000
 /** Speakers ask once a second, and the deadline of a DNS server is rounded down to a second. */
 const RESERVE_MS = 2000
 
@@ -34,6 +34,8 @@ const SLOW_LATENCIES: readonly Latency[] = [
   (random) => [random() < 0.5 ? SLOW_MS : 0, 0],
   // The process is stopped for 2.7 s of every 3 s.
   (_, nowMs) => [Math.max(0, 2700 - (nowMs % 3000)), 5],
+  // A busy process does not finish the request before it is stopped again.
+  (random, nowMs) => [Math.max(0, 2700 - (nowMs % 3000)), random() < 0.5 ? 3000 : 5],
 ]
 
 type Open = (options: LeaseRoundsOptions) => LeaseRounds
@@ -81,13 +83,15 @@ function fault(code: KubeFaultCode): KubeFault {
   return new KubeFault({ code, status: 0, retryAfterMs: null }, code)
 }
 
-class History {
+export class History {
   readonly clock = new SimClock()
   readonly stores = new Map(SERVERS.map((name) => [name, new LeaseStore(name)]))
   /** By `cluster server`: the longest delay in each direction; Infinity: cut. */
   readonly delays = new Map<string, number>()
   /** By API server: replaces the delays of all requests that are not cut. */
   readonly latencies = new Map<string, Latency>()
+  /** As `cluster server`: requests are carried out, but their answers never arrive. */
+  readonly losesAnswers = new Set<string>()
   readonly members: readonly string[]
   readonly rounds = new Map<string, LeaseRounds>()
   /** By cluster: until when its speakers may announce. They outlive their fleet controller. */
@@ -154,14 +158,14 @@ class History {
   /** A request may arrive long after its sender has given up. */
   async #send(cluster: string, server: string, request: KubeRequest): Promise<unknown> {
     const mostMs = this.delays.get(`${cluster} ${server}`) ?? 5
+    const timeout = sleep(this.clock, request.timeoutMs ?? 0).then(() => fault('timeout'))
     const exchange = async () => {
       const slow = this.latencies.get(server)?.(this.#random, this.clock.monotonicMs())
       await sleep(this.clock, slow?.[0] ?? this.#random() * mostMs)
       const answer = this.stores.get(server)?.answer(request)
       await sleep(this.clock, slow?.[1] ?? this.#random() * mostMs)
-      return answer
+      return this.losesAnswers.has(`${cluster} ${server}`) ? await timeout : answer
     }
-    const timeout = sleep(this.clock, request.timeoutMs ?? 0).then(() => fault('timeout'))
     const answer = await Promise.race([timeout, ...(mostMs === Infinity ? [] : [exchange()])])
     if (answer instanceof KubeFault) throw answer
     return answer
