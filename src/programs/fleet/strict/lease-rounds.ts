@@ -2,8 +2,9 @@
 /**
  * Polls the three Leases of one strict GlobalService every two seconds, and writes those that fleet/quorum.ts chooses.
  *
- * Each API server has its own loop, so a slow or dead one does not delay the others, and a renewal is a single request. If every
- * answer takes 3 s, the next renewal is confirmed 6 s after the last one was sent, which leaves 4 s of SURE_MS.
+ * A round never waits for an earlier one, or for another API server, and a renewal is a single request. So a lost renewal is
+ * repeated after 2 s, and a late answer still counts. If every answer takes 5 s, the next renewal is confirmed 7 s after the last
+ * one was sent, which leaves 3 s of SURE_MS.
  */
 import { randomUUID } from 'node:crypto'
 import {
@@ -16,6 +17,7 @@ import {
   type Poll,
   recordWrite,
   type StrictLease,
+  SURE_MS,
   sureUntilMs,
   type Vote,
   type Wish,
@@ -36,8 +38,13 @@ const API_SERVERS_ANNOTATION = 'fleet.metallb.io/api-servers'
 /** Unique for each write, so that the API server never skips a renewal because another replica wrote the same content. */
 const WRITE_ID_ANNOTATION = 'fleet.metallb.io/write-id'
 const ROUND_MS = 2000
-/** Longer than the 3 s that a slow API server may take, and short enough to repeat a lost renewal within SURE_MS. */
+/** For reading a Lease and for taking it. */
 const TIMEOUT_MS = 4000
+/**
+ * A renewal waits for as long as its answer is of use, so at most five are in progress for each Lease. A timeout closes the
+ * connection, and the TLS handshake of the next one would make a slow API server slower still.
+ */
+const RENEWAL_TIMEOUT_MS = SURE_MS
 /** A renewal that is refused like this is followed by a read, which shows what has become of the Lease. */
 const REFUSALS: ReadonlySet<KubeFaultCode> = new Set(['invalid', 'notFound', 'conflict', 'forbidden'])
 
@@ -69,7 +76,9 @@ export class LeaseRounds {
   readonly #votes = new Map<string, Vote>()
   /** By API server: why the last request failed, and whether a request failed in the round before, too. */
   readonly #failures = new Map<string, Readonly<{ why: string; isLasting: boolean }>>()
-  /** API servers with a request in progress. Answers must be recorded in the order of their requests. */
+  /** By API server: the number of the latest round that has ended. The result of an earlier round is out of date. */
+  readonly #lastRounds = new Map<string, number>()
+  /** API servers whose Lease is being read or taken. `afterAnswer` needs reads that do not overlap. */
   readonly #busy = new Set<string>()
   readonly #closing = new AbortController()
 
@@ -77,7 +86,7 @@ export class LeaseRounds {
   constructor(service: string, options: LeaseRoundsOptions) {
     this.#service = service
     this.#options = options
-    for (let index = 0; index < API_SERVERS; index++) supervise(`the Leases of ${service}`, this.#run(index))
+    supervise(`the Leases of ${service}`, this.#run())
   }
 
   /** How much longer our cluster surely holds two Leases, in ms; 0 or less: it does not. */
@@ -91,46 +100,57 @@ export class LeaseRounds {
     this.#closing.abort()
   }
 
-  /** Polls the API server at this position in the list of Secrets. */
-  async #run(index: number): Promise<void> {
+  async #run(): Promise<void> {
     const { clock, servers, onChange } = this.#options
     const { signal } = this.#closing
-    while (!signal.aborted) {
-      const beganMs = clock.monotonicMs()
+    for (let round = 0; !signal.aborted; round++) {
       // Of four API servers, each of two clusters could hold two.
-      const server = servers.all.length === API_SERVERS ? servers.all[index] : undefined
-      if (server && !this.#busy.has(server.name)) await this.#round(server)
-      const hasChanged = this.#updateView()
-      if (!signal.aborted && (hasChanged || index === 0)) onChange(this.#service)
-      await sleep(clock, beganMs + ROUND_MS - clock.monotonicMs(), signal)
+      for (const server of servers.all.length === API_SERVERS ? servers.all : []) {
+        supervise(`the Leases of ${this.#service}`, this.#round(server, round))
+      }
+      await sleep(clock, ROUND_MS, signal)
+      this.#updateView()
+      if (!signal.aborted) onChange(this.#service)
     }
   }
 
-  async #round(server: LeaseServer): Promise<void> {
-    const { name, api } = server
-    this.#busy.add(name)
-    const failedBefore = this.#failures.has(name)
+  async #round({ name, api }: LeaseServer, round: number): Promise<void> {
     const why = typeof api === 'string' ? api : await this.#reconcile({ name, api })
-    if (why === null) this.#failures.delete(name)
-    else this.#failures.set(name, { why, isLasting: failedBefore })
-    this.#busy.delete(name)
+    if (why !== undefined && round > (this.#lastRounds.get(name) ?? -1)) {
+      this.#lastRounds.set(name, round)
+      if (why === null) this.#failures.delete(name)
+      else this.#failures.set(name, { why, isLasting: this.#failures.has(name) })
+    }
+    if (this.#updateView() && !this.#closing.signal.aborted) this.#options.onChange(this.#service)
   }
 
-  /** Renews the Lease in one API server, or reads it and writes it if that is due. Returns why that failed, or null. */
-  async #reconcile(server: UsableServer): Promise<string | null> {
-    const findDue = () => this.#findDueVote(server.name)
+  /**
+   * Renews the Lease in one API server, or reads it and writes it if that is due. Returns why that failed, or null if it
+   * succeeded, or undefined if an earlier round is still reading or taking the Lease.
+   */
+  async #reconcile(server: UsableServer): Promise<string | null | undefined> {
     try {
-      const isRenewal = !this.#failures.has(server.name) && findDue()?.holder === this.#options.self
-      if (isRenewal && (await this.#renew(server))) return null
-      await this.#send(server, { method: 'GET', path: this.#path })
-      const over = findDue()
-      if (over) await this.#send(server, this.#write(over))
+      if (this.#isRenewalDue(server.name) && (await this.#renew(server))) return null
+      if (this.#busy.has(server.name)) return undefined
+      this.#busy.add(server.name)
+      await this.#readAndWrite(server).finally(() => this.#busy.delete(server.name))
       return null
     } catch (thrown) {
       if (!(thrown instanceof KubeFault)) throw thrown
       // Somebody else was faster, and the next round shows who.
       return ['conflict', 'alreadyExists'].includes(thrown.kind.code) ? null : withoutRequest(thrown.message)
     }
+  }
+
+  /** A cluster that no longer serves reads first after a failure. Renewals that it never sees confirmed would block the others. */
+  #isRenewalDue(name: string): boolean {
+    return this.#findDueVote(name)?.holder === this.#options.self && (this.leftMs > 0 || !this.#failures.has(name))
+  }
+
+  async #readAndWrite(server: UsableServer): Promise<void> {
+    await this.#send(server, { method: 'GET', path: this.#path })
+    const over = this.#findDueVote(server.name)
+    if (over) await this.#send(server, this.#write(over))
   }
 
   /**
@@ -145,7 +165,13 @@ export class LeaseRounds {
       { op: 'add', path: '/metadata/annotations', value: annotations },
     ]
     try {
-      await this.#send(server, { method: 'PATCH', path: this.#path, contentType: JSON_PATCH, body })
+      await this.#send(server, {
+        method: 'PATCH',
+        path: this.#path,
+        contentType: JSON_PATCH,
+        body,
+        timeoutMs: RENEWAL_TIMEOUT_MS,
+      })
       return true
     } catch (thrown) {
       if (thrown instanceof KubeFault && REFUSALS.has(thrown.kind.code)) return false
@@ -173,7 +199,7 @@ export class LeaseRounds {
   #updateView(): boolean {
     const { self, clock } = this.#options
     const names = this.#names
-    for (const byServer of [this.#votes, this.#failures]) {
+    for (const byServer of [this.#votes, this.#failures, this.#lastRounds]) {
       for (const name of byServer.keys()) if (!names.includes(name)) byServer.delete(name)
     }
     const failures = names.flatMap((name) => {
@@ -192,15 +218,17 @@ export class LeaseRounds {
     return summarizeView(before) !== summarizeView(this.view)
   }
 
-  /** Records the Lease of the answer. Throws KubeFault. */
+  /** Records the Lease of the answer, unless a later request has been answered already. Throws KubeFault. */
   async #send({ name, api }: UsableServer, request: KubeRequest): Promise<void> {
     const { bootMs } = this.#options
     const sentMs = bootMs()
     const isRead = request.method === 'GET'
-    const sending = api.request({ ...request, timeoutMs: TIMEOUT_MS, signal: this.#closing.signal })
+    const sending = api.request({ timeoutMs: TIMEOUT_MS, ...request, signal: this.#closing.signal })
     const lease = leaseIn(await (isRead ? orNull(sending) : sending))
     const trip = { sentMs, answeredMs: bootMs() }
-    this.#votes.set(name, isRead ? afterAnswer(this.#votes.get(name), lease, trip) : recordWrite(lease, trip))
+    const before = this.#votes.get(name)
+    if (before && sentMs < before.askedMs) return
+    this.#votes.set(name, isRead ? afterAnswer(before, lease, trip) : recordWrite(lease, trip))
   }
 
   /** The API server refuses this request if the Lease is not `over` any more. */
