@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { NAMESPACE } from '../../lab/cluster/credentials.ts'
+import { metallb } from '../../lab/cluster/objects.ts'
 import { observed } from '../../lab/cluster/observe.ts'
 import type { FleetCluster } from '../../lab/fleet/cluster.ts'
 import { ADDRESS, HOSTNAME, ownAddress } from '../../lab/fleet/objects.ts'
@@ -26,6 +27,15 @@ const SWITCH_MS = LEASE_MS + 12_000
 const strict = globalServices([a, b]).map((one) => {
   return { ...one, spec: { ...Object(one['spec']), strict: true, failback: 'manual' } }
 })
+
+/** The slowest BFD that `strict` allows, so that a busy machine ends no session. The scene begins without BFD. */
+const BFD_PROFILE = 'four-seconds'
+const BFD_TIMERS = { transmitInterval: 1000, detectMultiplier: 4, receiveInterval: 2000 }
+
+async function setBfdProfile(cluster: FleetCluster, peer: string, bfdProfile: string | null): Promise<void> {
+  const patch = JSON.stringify({ spec: { bfdProfile } })
+  await cluster.kubectl(['-n', NAMESPACE, 'patch', 'bgppeer', peer, '--type=merge', '-p', patch])
+}
 
 async function isReady({ server, name }: FleetCluster, reason: string): Promise<void> {
   const holds = (object: unknown) => textAt(listAt(object, 'status', 'conditions')[0], 'reason') === reason
@@ -84,6 +94,8 @@ async function movesTo(cluster: FleetCluster, work: () => Promise<unknown>): Pro
 }
 
 test('without the Secrets for the Leases nobody serves, and the status says what is missing', async () => {
+  await applyTo([a, b], [metallb('BFDProfile', BFD_PROFILE, BFD_TIMERS)])
+  for (const cluster of [a, b]) for (const { name } of ROUTERS) await setBfdProfile(cluster, name, BFD_PROFILE)
   await applyTo([a, b], strict)
   await isReady(b, 'noQuorum')
   await says(a, 'no cluster serves; a and b cannot use two Leases; the Leases have no holder yet')
@@ -127,25 +139,14 @@ test('the API server of a and the third one stand still for 2.7 s of every 3 s: 
 
 test('a BGPPeer of the standby loses BFD: both clusters are not Ready and name it, until it has BFD again', async () => {
   const peer = ROUTERS[0]?.name ?? ''
-  const setProfile = (bfdProfile: string | null) =>
-    b.kubectl([
-      '-n',
-      NAMESPACE,
-      'patch',
-      'bgppeer',
-      peer,
-      '--type=merge',
-      '-p',
-      JSON.stringify({ spec: { bfdProfile } }),
-    ])
-  await setProfile(null)
+  await setBfdProfile(b, peer, null)
   for (const cluster of [b, a]) await isReady(cluster, 'slowWithdrawal')
   const described = await a.kubectl(['get', 'globalservice', 'site', '-o', 'jsonpath={.status.conditions[0].message}'])
   assert.match(
     described,
     new RegExp(`speaker of cluster b hangs: BGPPeer ${peer} of node \\S+ keeps its routes for \\d+ s`),
   )
-  await setProfile('fast')
+  await setBfdProfile(b, peer, BFD_PROFILE)
   for (const cluster of [b, a]) await isReady(cluster, 'Ready')
 })
 
