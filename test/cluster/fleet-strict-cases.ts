@@ -37,6 +37,12 @@ async function setBfdProfile(cluster: FleetCluster, peer: string, bfdProfile: st
   await cluster.kubectl(['-n', NAMESPACE, 'patch', 'bgppeer', peer, '--type=merge', '-p', patch])
 }
 
+/** Resolves when the API server of this cluster has stored a change. */
+async function completeWrite({ server }: FleetCluster): Promise<void> {
+  const metadata = { name: 'progress', namespace: 'default' }
+  await server.client.apply({ apiVersion: 'v1', kind: 'ConfigMap', metadata, data: { time: `${Date.now()}` } })
+}
+
 async function isReady({ server, name }: FleetCluster, reason: string): Promise<void> {
   const holds = (object: unknown) => textAt(listAt(object, 'status', 'conditions')[0], 'reason') === reason
   await observed(server.client, { path: GLOBAL_SERVICES, name: 'site' }, holds, `${name} says ${reason}`)
@@ -125,16 +131,21 @@ test('the API server of a is upgraded: a goes on', async () => {
   })
 })
 
-test('the API server of a and the third one stand still for 2.7 s of every 3 s: a goes on', async () => {
+test('the API server of a and the third one stand still for 2.7 s of every 3 s: a goes on', async (t) => {
+  let longestRunMs = 0
   await nothingMoves(a, async () => {
     for (let passedMs = 0; passedMs < BEYOND_LEASE_MS; passedMs += 3000) {
       for (const { server } of [a, c]) server.pause()
       await sleep(2700)
       for (const { server } of [a, c]) server.resume()
-      await sleep(300)
+      // On a busy machine an API server may get no CPU at all within 0.3 s. It would then be down, and not slow.
+      const resumedMs = performance.now()
+      await Promise.all([sleep(300), ...[a, c].map(async (cluster) => await completeWrite(cluster))])
+      longestRunMs = Math.max(longestRunMs, performance.now() - resumedMs)
     }
     await isReady(a, 'Ready')
   })
+  t.diagnostic(`the API servers ran for at most ${Math.round(longestRunMs)} ms at a time`)
 })
 
 test('a BGPPeer of the standby loses BFD: both clusters are not Ready and name it, until it has BFD again', async () => {
