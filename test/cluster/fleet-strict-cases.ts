@@ -8,7 +8,7 @@ import { NAMESPACE } from '../../lab/cluster/credentials.ts'
 import { metallb } from '../../lab/cluster/objects.ts'
 import { observed } from '../../lab/cluster/observe.ts'
 import type { FleetCluster } from '../../lab/fleet/cluster.ts'
-import { ADDRESS, HOSTNAME, ownAddress } from '../../lab/fleet/objects.ts'
+import { ADDRESS, balancerObjects, HOSTNAME, ownAddress } from '../../lab/fleet/objects.ts'
 import { ROUTERS } from '../../lab/fleet/plans.ts'
 import { cutLink, healLink } from '../../lab/fleet/scene.ts'
 import { from, GLOBAL_SERVICES, PAGE, visit } from '../../lab/fleet/watching.ts'
@@ -27,6 +27,11 @@ const SWITCH_MS = LEASE_MS + 12_000
 const strict = globalServices([a, b]).map((one) => {
   return { ...one, spec: { ...Object(one['spec']), strict: true, failback: 'manual' } }
 })
+
+/** Without the GlobalService `site`, the balancer of c fails its readiness probe. The lab has no kubelet that would notice. */
+const unreadyBalancer = balancerObjects(c.plan).flatMap((object) =>
+  object.kind === 'EndpointSlice' ? { ...object, endpoints: [] } : [],
+)
 
 /** The slowest BFD that `strict` allows, so that a busy machine ends no session. The scene begins without BFD. */
 const BFD_PROFILE = 'four-seconds'
@@ -102,6 +107,7 @@ async function movesTo(cluster: FleetCluster, work: () => Promise<unknown>): Pro
 test('without the Secrets for the Leases nobody serves, and the status says what is missing', async () => {
   await applyTo([a, b], [metallb('BFDProfile', BFD_PROFILE, BFD_TIMERS)])
   for (const cluster of [a, b]) for (const { name } of ROUTERS) await setBfdProfile(cluster, name, BFD_PROFILE)
+  await applyTo([c], unreadyBalancer)
   await applyTo([a, b], strict)
   await isReady(b, 'noQuorum')
   await says(a, 'no cluster serves; a and b cannot use two Leases; the Leases have no holder yet')
