@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { Fault } from '../lib/fault.ts'
+import { textAt } from '../lib/unchecked.ts'
 import { LineScanner, ListScanner, MAX_OBJECT_BYTES, parseItem } from './json-items.ts'
 
 type Reading = Readonly<{ items: unknown[]; resourceVersion: string; continueToken: string }>
@@ -64,7 +65,8 @@ const BAD: [string, string, string][] = [
   ['a bracket too many', '{"items":[]}}', 'malformed'],
   ['something behind it', '{"items":[]} x', 'malformed'],
   ['no JSON', '<html>it works</html>', 'malformed'],
-  ['nesting without end', `{"items":[${'['.repeat(100_000)}`, 'malformed'],
+  ['nesting without end', `{"items":[${'['.repeat(100_000)}`, 'cut'],
+  ['deep nesting beside the items', `{"a":${'['.repeat(1000)}${']'.repeat(1000)},"items":[]}`, 'malformed'],
   ['an item without end', `{"items":["${'x'.repeat(MAX_OBJECT_BYTES)}`, 'tooLarge'],
   ['an item that is too large', `{"items":["${'x'.repeat(MAX_OBJECT_BYTES)}"]}`, 'tooLarge'],
   ['an envelope without end', `{"a":"${'x'.repeat(MAX_OBJECT_BYTES)}`, 'tooLarge'],
@@ -167,11 +169,43 @@ test('a line without end is a Fault', () => {
   }, Fault)
 })
 
-const lineOf = (value: string) => Buffer.from(`{"type":"MODIFIED","object":${value}}\n`)
+/** Reads the same objects from a list and from a watch, each cut at these places. */
+function readBothWays(objects: readonly string[], places: readonly number[]): readonly unknown[][] {
+  const scanner = new LineScanner()
+  const lines = pieces(Buffer.from(`${objects.join('\n')}\n`), places).flatMap((piece) => scanner.feed(piece))
+  return [readList(`{"items":[${objects.join(',')}]}`, places).items, lines.map(parseItem)]
+}
 
-test('a line that is nested as deep as no object is a Fault, but brackets in strings do not count', () => {
-  const deep = '['.repeat(5000) + ']'.repeat(5000)
-  assert.throws(() => new LineScanner().feed(lineOf(deep)), Fault)
-  assert.equal(new LineScanner().feed(lineOf(`"\\"${deep}"`)).length, 1)
-  assert.equal(new LineScanner().feed(lineOf(`[${'[{}],'.repeat(5000)}[]]`)).length, 1)
+function measureDepth(value: unknown): number {
+  return typeof value === 'object' && value !== null ? 1 + Math.max(0, ...Object.values(value).map(measureDepth)) : 0
+}
+
+test('the scanners drop only the deep levels of an object, which a tenant can put into managedFields', () => {
+  const level = fc.constantFrom(['{"f:a":', '}'], ['[', ']'], ['{"]\\"}":[],"b":', ',"c":{}}'])
+  fc.assert(
+    fc.property(level, fc.integer({ min: 190, max: 9000 }), cuts, ([open, close], depth, places) => {
+      const deep = `${open.repeat(depth)}1${close.repeat(depth)}`
+      const hostile = `{"first":${deep},"name":"hostile","second":${deep}}`
+      for (const [read, next] of readBothWays([hostile, '{"name":"next"}'], places)) {
+        assert.equal(textAt(read, 'name'), 'hostile')
+        assert.ok(measureDepth(read) <= 201)
+        assert.deepEqual(next, { name: 'next' })
+      }
+    }),
+    { numRuns: 30 },
+  )
+})
+
+test('the scanners keep brackets in strings, and many brackets that are not nested', () => {
+  const objects = [`"\\"${'['.repeat(5000)}${']'.repeat(5000)}"`, `[${'[{}],'.repeat(5000)}[]]`]
+  const expected = objects.map((text): unknown => JSON.parse(text))
+  assert.deepEqual(readBothWays(objects, []), [expected, expected])
+})
+
+test('the scanners read the largest object that etcd stores, even if the API server escapes every character', () => {
+  const chars = 1.5 * 2 ** 20
+  for (const [read, next] of readBothWays([`{"name":"${'\\u003c'.repeat(chars)}"}`, '{}'], [])) {
+    assert.equal(textAt(read, 'name').length, chars)
+    assert.deepEqual(next, {})
+  }
 })
