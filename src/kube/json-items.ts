@@ -8,15 +8,20 @@
  *
  * The scanner checks only brackets and strings. JSON.parse reads the items and the envelope, and a text is valid
  * exactly if all its parts are.
+ *
+ * A Fault ends the list or watch for all namespaces, so no object that an API server accepts from a tenant may cause one.
  */
 import { Fault } from '../lib/fault.ts'
 import { fieldAt, textAt } from '../lib/unchecked.ts'
 
-/** Maximum size of an object; etcd refuses to store more than 1.5 MiB. */
-export const MAX_OBJECT_BYTES = 8 * 2 ** 20
+/**
+ * Maximum size of an object as JSON. The API server stores 1.5 MiB of protobuf, or 2 MiB if etcd allows more, and it sends a
+ * character such as `<` as an escape sequence of six bytes.
+ */
+export const MAX_OBJECT_BYTES = 16 * 2 ** 20
 /** Maximum size of the envelope, which has only a few short fields. */
 const MAX_ENVELOPE_BYTES = 2 ** 20
-/** Maximum nesting; objects of the API server have less than 30 levels. */
+/** Deeper levels of an object are dropped. The fields that we read have less than 30, but managedFields can have thousands. */
 const MAX_DEPTH = 200
 
 export type JsonFaultKind = Readonly<{ code: 'malformed' | 'tooLarge' | 'cut' }>
@@ -49,6 +54,8 @@ export class ListScanner {
   #inItems = false
   #hadItems = false
   #count = 0
+  /** Whether the current item is nested deeper than MAX_DEPTH. */
+  #isDeep = false
   /** The envelope so far, with one character per byte. */
   #envelope = ''
   /** Start of the last string that is directly in the outermost object, as an index of #envelope. */
@@ -79,7 +86,7 @@ export class ListScanner {
         this.#depth--
         if (this.#depth === 1 && this.#inItems) from = this.#leave(chunk, { from, at }, items)
       } else if (byte === COMMA && this.#inItems && this.#depth === 2) {
-        items.push(this.#item.take(chunk.subarray(from, at)))
+        items.push(this.#takeItem(chunk.subarray(from, at)))
         this.#count++
         from = at + 1
       }
@@ -125,7 +132,7 @@ export class ListScanner {
 
   /** Called at the bracket that closes the items. Blank text is no item, but after a comma it is an invalid one. */
   #leave(chunk: Buffer, { from, at }: { from: number; at: number }, items: Buffer[]): number {
-    const last = this.#item.take(chunk.subarray(from, at))
+    const last = this.#takeItem(chunk.subarray(from, at))
     if (this.#count > 0 || !isBlank(last)) items.push(last)
     this.#inItems = false
     return at
@@ -133,7 +140,16 @@ export class ListScanner {
 
   #deepen(): void {
     this.#depth++
-    if (this.#depth > MAX_DEPTH) throw tooDeep()
+    if (this.#depth <= MAX_DEPTH) return
+    if (!this.#inItems) throw malformed(`it is nested more than ${MAX_DEPTH} deep`)
+    this.#isDeep = true
+  }
+
+  #takeItem(last: Buffer): Buffer {
+    const item = this.#item.take(last)
+    if (!this.#isDeep) return item
+    this.#isDeep = false
+    return dropDeepLevels(item)
   }
 
   #grow(chunk: Buffer, from: number, to: number): void {
@@ -150,14 +166,13 @@ export class LineScanner {
     this.#line = new Parts(maxObjectBytes)
   }
 
-  /** Returns the lines that end in this part of the stream, without empty ones. Throws Fault if one is too long or too deep. */
+  /** Returns the lines that end in this part of the stream, without empty ones. Throws Fault if one is too long. */
   feed(chunk: Buffer): Buffer[] {
     const lines: Buffer[] = []
     let from = 0
     for (let at = chunk.indexOf(0x0a); at >= 0; at = chunk.indexOf(0x0a, from)) {
       const line = this.#line.take(chunk.subarray(from, at))
-      checkDepth(line)
-      if (!isBlank(line)) lines.push(line)
+      if (!isBlank(line)) lines.push(dropDeepLevels(line))
       from = at + 1
     }
     this.#line.add(chunk.subarray(from))
@@ -200,18 +215,27 @@ function endOfString(bytes: Buffer, from: number): number {
   return at
 }
 
-/** Throws Fault if the text is nested too deep: functions that call themselves for each level would exhaust the stack. */
-function checkDepth(text: Buffer): void {
+/**
+ * Returns the text with the lists and maps below MAX_DEPTH emptied, because functions that call themselves for each level would
+ * exhaust the stack.
+ */
+function dropDeepLevels(text: Buffer): Buffer {
   // Most texts have too few brackets for that, and a native search is faster than a look at each byte.
-  if (text.toString('latin1').replaceAll(/[^[{]+/g, '').length <= MAX_DEPTH) return
+  if (text.toString('latin1').replaceAll(/[^[{]+/g, '').length <= MAX_DEPTH) return text
+  let shallow: Buffer | undefined
   let depth = 0
+  let contentAt = 0
   for (let at = 0; at < text.length; at++) {
     const byte = text[at]
     if (byte === QUOTE) at = endOfString(text, at + 1)
-    else if (byte === OPEN_BRACE || byte === OPEN_BRACKET) depth++
-    else if (byte === CLOSE_BRACE || byte === CLOSE_BRACKET) depth--
-    if (depth > MAX_DEPTH) throw tooDeep()
+    else if (byte === OPEN_BRACE || byte === OPEN_BRACKET) {
+      if (depth++ === MAX_DEPTH) contentAt = at + 1
+    } else if ((byte === CLOSE_BRACE || byte === CLOSE_BRACKET) && --depth === MAX_DEPTH) {
+      shallow = (shallow ?? Buffer.from(text)).fill(' ', contentAt, at)
+    }
   }
+  if (depth > 0) throw malformed('it is not valid JSON')
+  return shallow ?? text
 }
 
 function parse(text: string): unknown {
@@ -225,10 +249,6 @@ function parse(text: string): unknown {
 
 function malformed(why: string): Fault<JsonFaultKind> {
   return new Fault({ code: 'malformed' }, why)
-}
-
-function tooDeep(): Fault<JsonFaultKind> {
-  return malformed(`it is nested more than ${MAX_DEPTH} deep`)
 }
 
 function tooLarge(what: string, limitBytes: number): Fault<JsonFaultKind> {
