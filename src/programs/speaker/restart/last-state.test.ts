@@ -148,3 +148,27 @@ test('if the first write fails, what an earlier process stored is gone: it would
   state.close()
   assert.deepEqual(valuesIn(path), [2])
 })
+
+function createSlice(namespace: string, index: number, padding: string): ObjectEvent {
+  const metadata = { name: `s${index}`, namespace, labels: {}, annotations: {} }
+  const object = { apiVersion: 'discovery.k8s.io/v1', kind: 'EndpointSlice', metadata, value: namespace, padding }
+  return { type: 'applied', object }
+}
+
+// A row of slightly more than 1000 bytes takes a whole overflow page.
+for (const chars of [900, 300_000]) {
+  test(`LastState omits only the namespace that exceeds its quota with objects of ${chars} characters`, async () => {
+    const [path, padding] = [place(), 'x'.repeat(chars)]
+    const flood = Array.from({ length: 2 ** 25 / (chars + 4000) }, (_, index) => createSlice('a', index, padding))
+    const neighbours = ['a-b', 'a0'].map((namespace) => createSlice(namespace, 0, ''))
+    await written(path, neighbours, flood, [createSlice('a', 0, ''), createSlice('b', 0, '')])
+    assert.deepEqual(valuesIn(path), ['a-b', 'a0', 'b'])
+    assert.ok(statSync(path).size < 14 * 2 ** 20, 'the file and its journal fit into the volume of 32 MiB')
+  })
+}
+
+test('LastState does not charge a namespace for the earlier versions of its objects', async () => {
+  const path = place()
+  await written(path, ...Array.from({ length: 20 }, () => [createSlice('a', 0, 'x'.repeat(1_000_000))]))
+  assert.deepEqual(valuesIn(path), ['a'])
+})
