@@ -237,7 +237,7 @@ async function openMemory(kube: KubeSource, memory: Memory): Promise<ObjectSourc
     log,
     isAway: () => !kube.connection.up,
     onFresh,
-    onWrite: (error) => health.record(error),
+    onWrite: (error, omitted) => health.record(error, omitted),
     keepsPorts,
   })
 }

@@ -2,10 +2,13 @@
 import type { Finding } from '../../../advice/finding.ts'
 import { NODE_CODES } from '../../../advice/node-codes.ts'
 import type { Metrics } from '../../../lib/metrics.ts'
+import { describeOmitted } from './checkpoint-quota.ts'
 
 /** Reports whether the speaker can write its checkpoint: as a metric, and as a finding for `status` and `doctor`. */
 export class CheckpointHealth {
   #error: string | null = null
+  /** Names the namespaces that exceed their quota; null if there are none. */
+  #omission: string | null = null
   #listener: ((findings: readonly Finding[]) => void) | null = null
 
   registerMetrics(metrics: Metrics): void {
@@ -14,9 +17,11 @@ export class CheckpointHealth {
       .readFrom(() => [[{}, Number(this.#error !== null)]])
   }
 
-  /** Takes the error of the latest write, or null if it succeeded. */
-  record(error: string | null): void {
-    if (error === this.#error) return
+  /** Takes the error of the latest write, or null if it succeeded, and the namespaces that it omitted. */
+  record(error: string | null, omitted?: ReadonlySet<string>): void {
+    const omission = omitted?.size ? describeOmitted(omitted) : null
+    if (error === this.#error && omission === this.#omission) return
+    this.#omission = omission
     this.#error = error
     this.#listener?.(this.#listFindings())
   }
@@ -28,8 +33,11 @@ export class CheckpointHealth {
   }
 
   #listFindings(): readonly Finding[] {
-    if (this.#error === null) return []
-    const message = `the speaker cannot write its checkpoint (${this.#error}), so after a restart it announces nothing until the API server answers; make its run directory writable, or free space there`
+    const message =
+      this.#error === null
+        ? this.#omission
+        : `the speaker cannot write its checkpoint (${this.#error}), so after a restart it announces nothing until the API server answers; make its run directory writable, or free space there`
+    if (message === null) return []
     return [{ code: 'checkpointFailed', severity: NODE_CODES.checkpointFailed, message, fix: '' }]
   }
 }

@@ -9,6 +9,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { Fault, reasonOf } from '../../../lib/fault.ts'
 import { type KubeObject, keyOfObject, type ObjectEvent } from '../../../lib/object.ts'
 import { CAUTIOUS, distrustOf } from '../../listeners/run-directory.ts'
+import { CheckpointQuota } from './checkpoint-quota.ts'
 
 export type LastStateFault = Readonly<{ code: 'lastState' }>
 
@@ -28,6 +29,7 @@ const STALE_MODE = 0o200
 
 export class LastState {
   readonly #path: string
+  readonly #quota = new CheckpointQuota()
   #database: DatabaseSync | null = null
   /** Whether the content is from an earlier process. */
   #isOld = true
@@ -35,6 +37,11 @@ export class LastState {
 
   constructor(path: string) {
     this.#path = path
+  }
+
+  /** The namespaces whose Services and EndpointSlices are not stored, because they have exceeded their quota. */
+  get omitted(): ReadonlySet<string> {
+    return this.#quota.omitted
   }
 
   /** Returns what an earlier process stored; no objects if there is no file. Throws Fault. */
@@ -59,12 +66,17 @@ export class LastState {
       const database = this.#openAnyway()
       database.exec('BEGIN')
       if (this.#isOld) database.exec('DELETE FROM objects')
+      if (this.#isStale) this.#quota.enforce(database)
       const put = database.prepare('REPLACE INTO objects VALUES (?, ?)')
       const drop = database.prepare('DELETE FROM objects WHERE key = ?')
       let count = 0
       for (const { type, object } of events) {
-        if (type === 'applied') put.run(keyOfObject(object), JSON.stringify(object))
-        else drop.run(keyOfObject(object))
+        const key = keyOfObject(object)
+        if (type === 'applied' && this.#quota.allows(object)) {
+          const json = JSON.stringify(object)
+          put.run(key, json)
+          this.#quota.charge(database, object, key.length + Buffer.byteLength(json))
+        } else drop.run(key)
         if (++count % AT_ONCE === 0) await nextTurn()
       }
       database.exec('COMMIT')

@@ -257,6 +257,17 @@ test('CheckpointHealth reports a failing write as a metric and a finding, until 
   assert.deepEqual(told, ['', 'checkpointFailed', ''])
 })
 
+test('CheckpointHealth names a namespace that exceeds its quota', async () => {
+  const [api, health] = [new MemoryObjects(), new CheckpointHealth()]
+  const messages: string[] = []
+  health.onFindings((findings) => messages.push(...findings.map(({ message }) => message)))
+  api.apply({ ...service('a', '192.0.2.1'), spec: { padding: 'x'.repeat(13 * 2 ** 20) } })
+  const { started, stop, log } = speak(api.open(), place(), { onWrite: (...result) => health.record(...result) })
+  await started
+  await stop()
+  for (const text of [messages.join(), log()]) assert.match(text, /namespace default exceed 12 MiB/)
+})
+
 test('RememberingSource stores the deletion of a Service at once, and other changes within a second', async () => {
   const waits: number[] = []
   const clock: Clock = {

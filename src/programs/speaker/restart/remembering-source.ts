@@ -17,6 +17,7 @@ import type { Problem } from '../../../lib/problem.ts'
 import { supervise } from '../../../lib/supervise.ts'
 import { fieldsOf } from '../../../lib/unchecked.ts'
 import { keptBySpeaker } from '../../../model/service.ts'
+import { describeOmitted } from './checkpoint-quota.ts'
 import type { LastState } from './last-state.ts'
 
 /** If the API server answers within this time, the speaker need not announce what may be old. */
@@ -45,8 +46,8 @@ export type RememberingOptions = Readonly<{
   isAway(): boolean
   /** The source itself has answered, and the stored objects are no longer in use. */
   onFresh(): void
-  /** Called after each write with its error, or with null if it succeeded. */
-  onWrite?(error: string | null): void
+  /** Called after each write with its error, or with null and the namespaces that exceed their quota if it succeeded. */
+  onWrite?(error: string | null, omitted?: ReadonlySet<string>): void
 }>
 
 /** Delivers what `source` delivers. `start` resolves with the first objects, fresh or stored. */
@@ -180,10 +181,13 @@ export class RememberingSource implements ObjectSource {
     this.#waiting = new Map()
     if (events.size === 0 || !this.#lastState) return
     try {
+      const { omitted } = this.#lastState
+      const omittedBefore = omitted.size
       await this.#lastState.write(events.values())
+      if (omitted.size > omittedBefore) this.#options.log.warn(describeOmitted(omitted), { code: 'checkpointFailed' })
       if (this.#isFailing) this.#options.log.info('the last known state is stored again')
       this.#isFailing = false
-      this.#options.onWrite?.(null)
+      this.#options.onWrite?.(null, omitted)
     } catch (thrown) {
       if (!(thrown instanceof Fault)) throw thrown
       this.#keep(events, thrown.message)
