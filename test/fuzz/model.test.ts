@@ -14,6 +14,7 @@ import { Responder } from '../../src/l2/responder.ts'
 import { systemClock } from '../../src/lib/clock.ts'
 import { createLog } from '../../src/lib/log.ts'
 import type { KubeObject } from '../../src/lib/object.ts'
+import { LIMITS } from '../../src/lib/object-limits.ts'
 import type { Problem } from '../../src/lib/problem.ts'
 import { SCHEMA_CODES } from '../../src/manifests/schema.ts'
 import { MODEL_CODES } from '../../src/model/codes.ts'
@@ -231,7 +232,10 @@ async function exchange(cluster: Cluster, good: Stored, path: Path, value: unkno
     )
     assert(named.length > 0, `no problem names the field; there are ${JSON.stringify(errors)}`)
   }
-  if (good.resource === SERVICES && isOther && path[0] === 'spec') {
+  // A selector above its limit is dropped unread (docs/limits.md), so the type of its values is never seen.
+  const isDropped =
+    path[1] === 'selector' && path.length > 2 && (JSON.stringify(value)?.length ?? 0) > LIMITS['spec.selector'].chars
+  if (good.resource === SERVICES && isOther && path[0] === 'spec' && !isDropped) {
     const said = lines
       .map((line): Readonly<Record<string, unknown>> => JSON.parse(line))
       .filter(({ code }) => code === 'schema')
