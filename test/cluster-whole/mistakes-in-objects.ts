@@ -178,7 +178,7 @@ export const IN_OBJECTS: Rounds = {
         await desk.apply(service('moved', { [ADDRESS]: '192.168.1.246' }, {}, { namespace: 'shop' }))
       },
       by: 'kubectl describe service moved -n shop',
-      says: /192\.168\.1\.246 belongs to default\/old/,
+      says: /192\.168\.1\.246 belongs to a Service of another namespace/,
       lasts: /192\.168\.1\.246 belongs to default\/old/,
       service: 'moved -n shop',
       mend: (desk) => desk.type('kubectl delete service moved -n shop; kubectl delete service old'),
