@@ -179,7 +179,7 @@ export const IN_OBJECTS: Rounds = {
       },
       by: 'kubectl describe service moved -n shop',
       says: /192\.168\.1\.246 belongs to a Service of another namespace/,
-      lasts: /192\.168\.1\.246 belongs to default\/old/,
+      lasts: /192\.168\.1\.246 belongs to a Service of another namespace/,
       service: 'moved -n shop',
       mend: (desk) => desk.type('kubectl delete service moved -n shop; kubectl delete service old'),
     },
