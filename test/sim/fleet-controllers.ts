@@ -82,6 +82,10 @@ export class SimController {
   /** What the balancer and ExternalDNS were given, by GlobalService. */
   readonly published = new Map<string, FleetOutcome>()
   probed: ReadonlyMap<string, ProbedMember> = new Map()
+  /** A test may add real publishers. */
+  readonly publishers: Publisher[] = [this.#openPublisher()]
+  /** Gets each write of a status or of annotations. */
+  onWrite: (write: StatusWrite) => void = () => {}
   readonly #name: string
   readonly #world: SimFleet
   readonly #builder = new ZoneBuilder()
@@ -111,7 +115,7 @@ export class SimController {
       witness: null,
       strict: { view: () => ({ first: null, sureUntilWallMs: null, problem: null }), want() {}, forget() {} },
       results: new Results({ ...common, writer, issuer: '', onDue: onChange }),
-      publishers: [this.#openPublisher()],
+      publishers: this.publishers,
     })
     this.fleet.start()
   }
@@ -159,10 +163,12 @@ export class SimController {
     this.#world.store(this.#name, key, isDeleted ? null : stored)
   }
 
-  #write({ object: { kind, namespace, name }, status }: StatusWrite): void {
+  #write(write: StatusWrite): void {
+    this.onWrite(write)
+    const { kind, namespace, name } = write.object
     const key = `${namespace}/${name}`
     const object = kind === 'GlobalService' ? this.own.globalServices.get(key) : undefined
-    if (object) this.#put(key, { ...object, status }, false)
+    if (object) this.#put(key, { ...object, status: write.status }, false)
   }
 
   #canRead(cluster: string): boolean {

@@ -5,7 +5,10 @@ import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { after, test } from 'node:test'
 import { core, node } from '../../../../test/model/objects.ts'
+import { SimClock } from '../../../../test/sim/clock.ts'
+import { streamList } from '../../../../test/sim/list-stream.ts'
 import { podFacts } from '../../../advice/pods.ts'
+import type { KubeApi } from '../../../kube/api.ts'
 import { systemClock } from '../../../lib/clock.ts'
 import { Fault } from '../../../lib/fault.ts'
 import { fieldAt } from '../../../lib/unchecked.ts'
@@ -27,10 +30,11 @@ const ready = (...ports: readonly object[]) => {
 const pending = (message: string, spec = {}) =>
   pod({ conditions: [{ type: 'PodScheduled', status: 'False', message }] }, spec)
 const HTTP = { name: 'http', containerPort: OPEN, protocol: 'TCP' }
-const service = (name: string, port: object = {}) => {
+const service = (name: string, port: object = {}, namespace = 'shop') => {
   const spec = { selector: { app: 'web' }, ports: [{ protocol: 'TCP', port: 2, ...port }] }
-  return core('Service', name, { spec }, { namespace: 'shop' })
+  return core('Service', name, { spec }, { namespace })
 }
+const createApi = (stream: KubeApi['stream']): KubeApi => ({ stream, request: () => assert.fail(), close() {} })
 
 const CASES: [name: string, pods: readonly object[], port: object, said: RegExp][] = [
   ['all is well', [ready(), pod({})], { targetPort: OPEN }, /^true 1 of 2 is ready,true a Pod answers on port \d+$/],
@@ -67,9 +71,12 @@ const CASES: [name: string, pods: readonly object[], port: object, said: RegExp]
 ]
 for (const [name, items, port, said] of CASES) {
   test(name, async () => {
-    const behind = (await podReader({ request: async () => ({ items }) }, systemClock)([service('web', port)])).get(
-      'shop/web',
-    )
+    const behind = (
+      await podReader(
+        createApi(() => streamList(items)),
+        systemClock,
+      )([service('web', port)])
+    ).get('shop/web')
     assert.ok(behind)
     assert.match(
       podFacts(behind, NODES)
@@ -82,13 +89,77 @@ for (const [name, items, port, said] of CASES) {
 
 test('many Services and many questions cause few requests', async () => {
   let requests = 0
-  const read = podReader({ request: async () => void requests++ }, systemClock)
+  const read = podReader(
+    createApi(() => (requests++, streamList([]))),
+    systemClock,
+  )
   const services = Array.from({ length: 1000 }, (_, at) => service(`web-${at}`))
   await Promise.all(Array.from({ length: 20 }, () => read(services)))
   assert.equal(requests, MOST_SERVICES)
 })
 
 test('without the right to list Pods, nothing is said', async () => {
-  const read = podReader({ request: () => Promise.reject(new Fault({ code: 'forbidden' }, 'no')) }, systemClock)
+  const read = podReader(
+    createApi(() => {
+      throw new Fault({ code: 'forbidden' }, 'no')
+    }),
+    systemClock,
+  )
   assert.equal((await read([service('web')])).size, 0)
+})
+
+const createServices = (namespace: string, count: number) =>
+  Array.from({ length: count }, (_, at) => service(`web-${at}`, {}, namespace))
+
+test('podReader: keeps a bounded part of Pods that are huge in every field', async () => {
+  const huge = 'x'.repeat(100_000)
+  const status = {
+    podIP: huge,
+    conditions: [{ type: 'PodScheduled', status: 'False', message: huge }],
+    containerStatuses: [{ state: { waiting: { reason: huge } } }],
+  }
+  const ports = [{ ...HTTP, name: huge }, ...Array.from({ length: 1000 }, () => HTTP)]
+  const item = { ...pod(status, { nodeSelector: { [huge]: huge }, containers: [{ ports }] }), metadata: { name: huge } }
+  const api = createApi(() =>
+    streamList(
+      Array.from({ length: 15 }, () => item),
+      'next',
+    ),
+  )
+  const backends = (await podReader(api, new SimClock())([service('web')])).get('shop/web')
+  assert.deepEqual([backends?.pods.length, backends?.isAll], [10, false])
+  assert.ok(JSON.stringify(backends).length < 30_000)
+})
+
+test('podReader: many Services of one namespace do not displace that of another', async () => {
+  const read = podReader(
+    createApi(() => streamList([])),
+    new SimClock(),
+  )
+  const found = await read([...createServices('tenant', 1000), service('web')])
+  assert.ok(found.has('shop/web'))
+  assert.equal(found.size, MOST_SERVICES)
+})
+
+test('podReader: slow lists of one namespace do not delay a question about another, and are aborted', async () => {
+  const clock = new SimClock()
+  const slow: AbortSignal[] = []
+  const api = createApi(async function* ({ path, signal }) {
+    if (signal && path.includes('/tenant/')) {
+      slow.push(signal)
+      await once(signal, 'abort')
+      throw new Fault({ code: 'aborted' }, 'aborted')
+    }
+    yield* streamList([])
+  })
+  const read = podReader(api, clock)
+  const starved = read(createServices('tenant', MOST_SERVICES))
+  assert.ok((await read([service('web')])).has('shop/web'))
+  assert.equal(slow.length, 2)
+  await clock.advance(5000)
+  assert.equal((await starved).size, 0)
+  assert.deepEqual(
+    slow.map(({ aborted }) => aborted),
+    [true, true, false, false],
+  )
 })

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../../test/sim/clock.ts'
+import { streamList } from '../../../../test/sim/list-stream.ts'
 import type { FleetOutcome } from '../../../fleet/outcome.ts'
 import { type KubeApi, KubeFault, type KubeFaultKind, type KubeRequest } from '../../../kube/api.ts'
 import { parseIp } from '../../../lib/ip.ts'
@@ -55,7 +56,6 @@ function scene(refusal?: Pick<KubeFaultKind, 'code' | 'status'>, foreign: readon
   const writes: string[] = []
   let kept: unknown
   const request = ({ method, path, body }: KubeRequest): Promise<unknown> => {
-    if (method === 'GET') return Promise.resolve({ items: kept === undefined ? foreign : [kept, ...foreign] })
     if (refusal && path.endsWith('/metallb-shop')) {
       return Promise.reject(new KubeFault({ ...refusal, retryAfterMs: null }, 'the quota is used up'))
     }
@@ -64,7 +64,8 @@ function scene(refusal?: Pick<KubeFaultKind, 'code' | 'status'>, foreign: readon
     kept = method === 'DELETE' ? undefined : { ...Object(body), metadata }
     return Promise.resolve({})
   }
-  const api: KubeApi = { request, stream: () => assert.fail(), close: () => {} }
+  const stream = () => streamList(kept === undefined ? foreign : [kept, ...foreign])
+  const api: KubeApi = { request, stream, close: () => {} }
   const changes: string[] = []
   const endpoints = new DnsEndpoints({
     api,
@@ -82,7 +83,10 @@ function scene(refusal?: Pick<KubeFaultKind, 'code' | 'status'>, foreign: readon
   return { clock, writes, changes, endpoints }
 }
 
-const settled = () => new Promise((resolve) => setImmediate(resolve))
+/** A list may take several turns of the event loop. */
+async function settled(): Promise<void> {
+  for (let turn = 0; turn < 10; turn++) await new Promise(setImmediate)
+}
 
 test('the first cluster writes at once, and only what is new', async () => {
   const { endpoints, writes } = scene()

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { streamList } from '../../../../test/sim/list-stream.ts'
+import { GLOBAL_SERVICE_LABEL } from '../../../fleet/dns-rivals.ts'
+import { listEndpoints } from './list-endpoints.ts'
+
+const HOSTNAME = 'shop.example.com'
+const HUGE = 'x'.repeat(500_000)
+
+function createEndpoint(key: string, endpoints: readonly object[], owner = 'shop'): object {
+  const [namespace, name] = key.split('/')
+  const metadata = { namespace, name, labels: { [GLOBAL_SERVICE_LABEL]: owner }, annotations: { note: 'x' } }
+  return { metadata, spec: { endpoints } }
+}
+
+async function list(items: Iterable<object>) {
+  const api = {
+    request: () => assert.fail('a whole list is not parsed at once'),
+    stream: () => streamList(items),
+    close() {},
+  }
+  const services = new Map(['default/shop', 'tenant/shop'].map((key) => [key, { hostnames: [HOSTNAME] }]))
+  const index = await listEndpoints(api, services, new AbortController().signal)
+  return { ...index, chars: JSON.stringify([...index.ours, ...index.rivals]).length }
+}
+
+test('listEndpoints: 10 MB and 5,000 DNSEndpoints of one namespace are not kept, and hide no other one', async () => {
+  const records = [{ dnsName: HOSTNAME, targets: ['192.0.2.1'] }]
+  const { ours, rivals, chars } = await list([
+    ...Array.from({ length: 20 }, (_, at) =>
+      createEndpoint(`tenant/huge-${at}`, [{ dnsName: HOSTNAME, targets: [HUGE] }]),
+    ),
+    ...Array.from({ length: 5000 }, (_, at) =>
+      createEndpoint(`tenant/small-${at}`, [{ dnsName: `${at}.example` }], `${at}`),
+    ),
+    createEndpoint('default/metallb-shop', records),
+    createEndpoint('other/last', [...Array.from({ length: 5000 }, () => ({ dnsName: 'a' })), ...records]),
+  ])
+  assert.ok(chars < 1000, `${chars} characters are kept`)
+  assert.deepEqual(ours.get('default/shop')?.records, records)
+  assert.equal(rivals.get(HOSTNAME)?.name, 'last')
+})
+
+test('listEndpoints: oversized records of our DNSEndpoint are dropped, and do not pass for an empty list', async () => {
+  for (const records of [[{ dnsName: HUGE }], [{ [HUGE]: 1 }], Array.from({ length: 201 }, () => ({}))]) {
+    const { ours } = await list([createEndpoint('default/metallb-shop', records)])
+    assert.deepEqual(ours.get('default/shop')?.records, [null])
+  }
+})
+
+test('listEndpoints: our DNSEndpoint is not its own rival if a restarted list repeats it', async () => {
+  const endpoint = createEndpoint('default/metallb-shop', [{ dnsName: HOSTNAME }])
+  assert.equal((await list([endpoint, endpoint])).rivals.size, 0)
+})

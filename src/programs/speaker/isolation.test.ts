@@ -1,0 +1,149 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Namespace isolation as a property, as in controller/isolation.test.ts. Every string of another namespace contains MARK. No
+ * event that a speaker writes about a tenant's Service may contain it, and no reason for the condition `metallb.io/Announced`.
+ */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import * as fc from 'fast-check'
+import { bgp, core, l2, node, pool } from '../../../test/model/objects.ts'
+import { SimClock } from '../../../test/sim/clock.ts'
+import { MemoryObjects } from '../../../test/sim/memory-objects.ts'
+import { SimReflex } from '../../../test/sim/neighbor-reflex.ts'
+import { SimLinks } from '../../../test/sim/wire.ts'
+import { Responder } from '../../l2/responder.ts'
+import { createLog } from '../../lib/log.ts'
+import type { EventWrite } from '../../lib/object.ts'
+import { Conflicts } from './layer2/conflicts.ts'
+import { Speaker } from './speaker.ts'
+import { AnnouncementReports } from './status/announcement-reports.ts'
+
+const MARK = 'secret'
+const TENANT = 'tenant'
+const FOREIGN = `${MARK}-namespace`
+const NODE = 'node-1'
+const ADDRESSES = ['192.0.2.1', '192.0.2.2']
+const FOREIGN_ONLY = { serviceSelectors: [{ matchLabels: { [`${MARK}-label`]: `${MARK}-value` } }] }
+
+type Step = (api: MemoryObjects) => void
+
+/** `prefix` is a part of each string of the Service, except for the sharing key `agreed`, which both namespaces know. */
+function generateServiceSteps(namespace: string, prefix: string): fc.Arbitrary<Step> {
+  const choices = fc.record({
+    name: fc.constantFrom(`${prefix}-a`, `${prefix}-b`),
+    isDeleted: fc.constantFrom(false, false, false, false, true),
+    ip: fc.constantFrom(...ADDRESSES),
+    key: fc.constantFrom(null, `${prefix}-key`, 'agreed'),
+    externalTrafficPolicy: fc.constantFrom('Cluster', 'Cluster', 'Local'),
+    nodeName: fc.constantFrom(NODE, NODE, `${prefix}-node`),
+  })
+  return choices.map(({ name, isDeleted, ip, key, externalTrafficPolicy, nodeName }) => (api) => {
+    if (isDeleted) return api.delete('Service', namespace, name)
+    const labels = { [`${prefix}-label`]: `${prefix}-value` }
+    const annotations = { [prefix]: prefix, ...(key !== null && { 'metallb.io/allow-shared-ip': key }) }
+    const spec = { type: 'LoadBalancer', ports: [{ name: prefix, port: 80 }], selector: labels, externalTrafficPolicy }
+    const status = { loadBalancer: { ingress: [{ ip }] } }
+    const endpoints = [{ addresses: ['10.0.0.1'], nodeName, conditions: { ready: true } }]
+    const slice = core(
+      'EndpointSlice',
+      name,
+      { endpoints },
+      { namespace, labels: { 'kubernetes.io/service-name': name } },
+    )
+    api.put(core('Service', name, { spec, status }, { namespace, labels, annotations }))
+    api.put({ ...slice, apiVersion: 'discovery.k8s.io/v1' })
+  })
+}
+
+const ADVERTISEMENTS = [
+  l2('lan'),
+  l2('lan', { interfaces: ['eth9'] }),
+  l2('lan', FOREIGN_ONLY),
+  bgp('routed'),
+  bgp('routed', FOREIGN_ONLY),
+]
+const steps = fc.oneof(
+  { arbitrary: generateServiceSteps(TENANT, 'own'), weight: 2 },
+  { arbitrary: generateServiceSteps(FOREIGN, MARK), weight: 2 },
+  {
+    arbitrary: fc.constantFrom(...ADVERTISEMENTS).map(
+      (one): Step =>
+        (api) =>
+          api.apply(one),
+    ),
+    weight: 1,
+  },
+)
+
+/** Returns the events and the reasons of all namespaces. After each step, another host claims every address. */
+async function playHistory(history: readonly Step[]) {
+  const api = new MemoryObjects()
+  api.apply(pool('open', ['192.0.2.0/24']), node(NODE), l2('lan'))
+  const clock = new SimClock()
+  const common = { node: NODE, clock, log: createLog('none') }
+  const events: EventWrite[] = []
+  const silences: Readonly<{ key: string; text: string }>[] = []
+  const conflicts = new Conflicts({ ...common, isMember: () => false })
+  conflicts.onEvent((event) => events.push(event))
+  const speaker = new Speaker({
+    ...common,
+    source: api.open(),
+    responder: new Responder({ ...common, reflex: new SimReflex(), links: new SimLinks([]), excludeInterfaces: [] }),
+    conflicts,
+    namespace: 'metallb-system',
+    classes: [],
+    ignoreExcludeLabel: false,
+    drainOnCordon: false,
+  })
+  const links = { interfaces: new Set(['eth0']), cards: ['eth0'] }
+  const reports: AnnouncementReports = new AnnouncementReports({
+    ...common,
+    localInterfaces: () => links.interfaces,
+    answeringInterfaces: () => links.cards,
+    reportsBgp: speaker.view.reportsBgp,
+    otherSender: speaker.view.otherSender,
+    event: (event) => events.push(event),
+    answer: (key, answer) => void (answer && queueMicrotask(() => reports.begins(key, 'layer2'))),
+    routed: () => {},
+  })
+  const keys = new Set<string>()
+  speaker.observe({
+    planned(planned) {
+      keys.add(planned.key)
+      reports.planned(planned)
+    },
+  })
+  await speaker.start()
+  try {
+    for (const step of history) {
+      step(api)
+      await clock.advance(3000)
+      await speaker.settled()
+      for (const ip of ADDRESSES) conflicts.seen({ ip, mac: '02:00:00:00:00:ff', link: 'eth0' })
+      for (const key of keys) silences.push({ key, text: speaker.view.whySilent(key, links) ?? '' })
+    }
+  } finally {
+    reports.close()
+    await speaker.stop()
+  }
+  return { events, silences }
+}
+
+test("Speaker: no event or reason about a tenant's Service contains a string of another namespace", async () => {
+  const seen = new Set<string>()
+  const property = fc.asyncProperty(fc.array(steps, { minLength: 20, maxLength: 30 }), async (history) => {
+    const { events, silences } = await playHistory(history)
+    const readable = [
+      ...events.filter(({ object }) => object.namespace === TENANT).map((event) => JSON.stringify(event)),
+      ...silences.filter(({ key }) => key.startsWith(`${TENANT}/`)).map(({ text }) => text),
+    ]
+    for (const text of readable) {
+      assert.ok(!text.includes(MARK), text)
+      seen.add(text)
+    }
+  })
+  await fc.assert(property, { numRuns: 40, seed: 1, endOnFailure: true })
+  const expected = ['nodeAssigned', 'announceFailed', 'addressConflict', 'externalTrafficPolicy Local']
+  const missing = expected.filter((part) => !seen.values().some((text) => text.includes(part)))
+  assert.deepEqual(missing, [], [...seen].join('\n'))
+})
