@@ -41,6 +41,12 @@ export async function listAll(options: ListOptions): Promise<Listing> {
   }
 }
 
+/** Passes the first `limit` objects of a collection to `take`, one at a time. Returns whether these are all. Throws as `listAll`. */
+export async function listFirstPage(options: ListOptions, limit: number): Promise<boolean> {
+  const { continueToken } = await listPage({ ...options, query: { ...options.query, limit: String(limit) } }, '', [])
+  return continueToken === ''
+}
+
 async function listPages(options: ListOptions): Promise<Listing> {
   const objects: KubeObject[] = []
   let token = ''

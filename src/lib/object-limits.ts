@@ -25,6 +25,8 @@ export const LIMITS = {
   spec: { items: 256, chars: 40_000 },
   /** Of a GlobalService. */
   status: { items: Infinity, chars: 131_072 },
+  /** Of a DNSEndpoint that we maintain: an A and an AAAA record for each of 100 hostnames. */
+  'spec.endpoints': { items: 200, chars: 131_072 },
 } as const satisfies Record<string, Limit>
 
 export type LimitedField = keyof typeof LIMITS

@@ -6,12 +6,20 @@
 import type { FleetOutcome } from '../../fleet/outcome.ts'
 import type { KubeObject } from '../../lib/object.ts'
 import { LEADS_TO } from '../../model/fleet.ts'
+import { isVisibleTo } from '../../model/tenancy.ts'
 
 export class DeadEnds {
   /** GlobalServices, `namespace/name`, whose best cluster is one about which nobody knows anything. */
   readonly #unknown = new Set<string>()
   /** The GlobalServices of balancers. */
   readonly #balancers = new Set<string>()
+
+  readonly #namespace: string
+
+  /** `namespace` is ours. Only a balancer in it may depend on GlobalServices of other namespaces, since its status shows their state. */
+  constructor(namespace: string) {
+    this.#namespace = namespace
+  }
 
   /** Takes what was decided; null: the GlobalService is gone. Returns the balancers about which to decide again. */
   take(key: string, outcome: Pick<FleetOutcome, 'choices' | 'targets'> | null): readonly string[] {
@@ -27,7 +35,8 @@ export class DeadEnds {
   whyNot(key: string, { metadata }: KubeObject): string {
     const services = metadata.annotations[LEADS_TO]?.split(',')
     if (services) this.#balancers.add(key)
-    const lost = services?.find((service) => service !== key && this.#unknown.has(service))
+    const mayRead = (service: string) => metadata.namespace === this.#namespace || isVisibleTo(key, service)
+    const lost = services?.find((service) => service !== key && mayRead(service) && this.#unknown.has(service))
     return lost === undefined ? '' : `its balancer reaches no cluster that serves ${lost}`
   }
 }

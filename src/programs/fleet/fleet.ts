@@ -35,6 +35,8 @@ import { ThrottledTask } from './throttled-task.ts'
 export type FleetOptions = Readonly<{
   /** Name of our own cluster. */
   self: string
+  /** The namespace in which we run. */
+  namespace: string
   own: OwnCluster
   others: RemoteClusters
   /** Which addresses the others may name. */
@@ -78,7 +80,7 @@ export class Fleet {
   readonly #entries = new Map<string, Entry>()
   /** What is probed of each GlobalService, by cluster. */
   readonly #probed = new Map<string, ReadonlyMap<string, ProbedMember>>()
-  readonly #deadEnds = new DeadEnds()
+  readonly #deadEnds: DeadEnds
   #dirty = new Set<string>()
   /** Pools may have changed, too. */
   #isWide = false
@@ -87,6 +89,7 @@ export class Fleet {
 
   constructor(options: FleetOptions) {
     this.#options = options
+    this.#deadEnds = new DeadEnds(options.namespace)
     this.#task = new ThrottledTask(options.clock, () => this.#turn())
   }
 

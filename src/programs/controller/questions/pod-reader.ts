@@ -6,20 +6,28 @@
 import { connect, isIP } from 'node:net'
 import { type Backends, type PodSight, type PortSight, podSightOf } from '../../../advice/pods.ts'
 import type { KubeApi } from '../../../kube/api.ts'
+import { copyString } from '../../../kube/limiter.ts'
+import { listFirstPage } from '../../../kube/list.ts'
 import { PODS, pathOf } from '../../../kube/resource.ts'
+import { Slices } from '../../../kube/slices.ts'
 import { type Clock, within } from '../../../lib/clock.ts'
+import { FairQueue, interleave, TenantQuota } from '../../../lib/fair-share.ts'
 import { Fault } from '../../../lib/fault.ts'
 import type { KubeObject } from '../../../lib/object.ts'
 import { fieldAt, listAt, textAt, textsOf } from '../../../lib/unchecked.ts'
 
-/** For one question. */
+/** For one question, shared round-robin between namespaces. So many Services of one namespace may also wait for their list. */
 export const MOST_SERVICES = 30
 /** Of one Service: Pods that are read, ports that are tried, and ready Pods on which they are tried. */
 const MOST_PODS = 10
 const MOST_PORTS = 4
 const MOST_TRIED = 3
-/** Lists that are read at the same time. */
-const LANES = 4
+/** Lists that are read at the same time, in all and for one namespace. Very many or huge Pods make a list slow. */
+const MAX_LISTS = 4
+const MAX_LISTS_PER_NAMESPACE = 2
+const LIST_TIMEOUT_MS = 5000
+/** The longest valid label key, which is longer than any valid name, address or label value. */
+const MAX_TEXT_CHARS = 317
 const CONNECT_MS = 300
 const PATIENCE_MS = 1500
 /** The page asks all the time. A look is repeated after the first time, and forgotten after the second. */
@@ -33,36 +41,34 @@ type Look = Readonly<{ version: string | undefined; atMs: number; backends: Back
 export type PodReader = (services: readonly KubeObject[]) => Promise<ReadonlyMap<string, Backends>>
 
 /** Without the right to list Pods, nothing is ever known. */
-export function podReader(api: Pick<KubeApi, 'request'>, clock: Clock): PodReader {
+export function podReader(api: KubeApi, clock: Clock): PodReader {
   const looks = new Map<string, Look>()
-  let sweep: Promise<unknown> | null = null
+  /** By Service and version, so that concurrent questions share a request. */
+  const pending = new Map<string, Promise<void>>()
+  const slots = new ListSlots()
+  const slices = new Slices()
   const lookOf = (service: KubeObject, withinMs: number) => {
     const look = looks.get(keyOf(service))
     const isValid = look?.version === service.metadata.resourceVersion
     return look && isValid && clock.monotonicMs() - look.atMs < withinMs ? look : undefined
   }
-  const lane = async (services: Iterable<KubeObject>) => {
-    const trials: Promise<unknown>[] = []
-    for (const service of services) {
-      const found = await readPods(api, service)
-      const keep = async (read: Omit<Backends, 'ports'>) => {
-        const backends = { ...read, ports: await tryPorts(service.spec, read.pods) }
-        looks.set(keyOf(service), { version: service.metadata.resourceVersion, atMs: clock.monotonicMs(), backends })
-      }
-      if (found) trials.push(keep(found))
-    }
-    await Promise.all(trials)
+  const examine = async (service: KubeObject) => {
+    const { namespace, resourceVersion: version } = service.metadata
+    const found = await slots.run(namespace, () => readPods(service, { api, clock, slices }))
+    if (!found) return
+    const backends = { ...found, ports: await tryPorts(service.spec, found.pods) }
+    looks.set(keyOf(service), { version, atMs: clock.monotonicMs(), backends })
   }
-  const refresh = async (services: readonly KubeObject[]) => {
-    await sweep // one at a time, however many people ask
-    const due = services.filter((service) => !lookOf(service, FRESH_MS)).values()
-    sweep ??= Promise.all(Array.from({ length: LANES }, () => lane(due))).finally(() => (sweep = null))
-    await sweep
+  const refresh = (service: KubeObject) => {
+    const id = `${keyOf(service)}/${service.metadata.resourceVersion}`
+    const running = pending.get(id) ?? examine(service).finally(() => pending.delete(id))
+    pending.set(id, running)
+    return running
   }
   return async (all) => {
-    const services = all.slice(0, MOST_SERVICES)
+    const services = interleave(all, keyOf).slice(0, MOST_SERVICES)
     for (const [key, { atMs }] of looks) if (clock.monotonicMs() - atMs >= KEPT_MS) looks.delete(key)
-    await within(clock, PATIENCE_MS, refresh(services))
+    await within(clock, PATIENCE_MS, Promise.all(services.filter((service) => !lookOf(service, FRESH_MS)).map(refresh)))
     return new Map(
       services.flatMap((service) => {
         const look = lookOf(service, KEPT_MS)
@@ -72,27 +78,91 @@ export function podReader(api: Pick<KubeApi, 'request'>, clock: Clock): PodReade
   }
 }
 
+/** Limits the concurrent lists, and gives free slots to the namespaces round-robin. */
+class ListSlots {
+  readonly #waiting = new FairQueue<() => void>()
+  readonly #quota = new TenantQuota(MAX_LISTS_PER_NAMESPACE)
+  #running = 0
+
+  /** Calls `list` when it has a slot. Returns null at once if too many lists of the namespace are waiting. */
+  async run<Result>(namespace: string, list: () => Promise<Result>): Promise<Result | null> {
+    if (this.#waiting.count(namespace) >= MOST_SERVICES) return null
+    await new Promise<void>((resolve) => {
+      this.#waiting.add(namespace, () => {
+        this.#charge(namespace, 1)
+        resolve()
+      })
+      this.#startNext()
+    })
+    try {
+      return await list()
+    } finally {
+      this.#charge(namespace, -1)
+      this.#startNext()
+    }
+  }
+
+  #charge(namespace: string, lists: number): void {
+    this.#running += lists
+    this.#quota.charge(namespace, lists)
+  }
+
+  #startNext(): void {
+    if (this.#running < MAX_LISTS) this.#waiting.take((namespace) => this.#quota.allows(namespace))?.()
+  }
+}
+
 function keyOf({ metadata }: KubeObject): string {
   return `${metadata.namespace}/${metadata.name}`
 }
 
-async function readPods(api: Pick<KubeApi, 'request'>, { metadata, spec }: KubeObject) {
+async function readPods(
+  { metadata, spec }: KubeObject,
+  { api, clock, slices }: Readonly<{ api: KubeApi; clock: Clock; slices: Slices }>,
+) {
   const selector = textsOf(fieldAt(spec, 'selector'))
   const query = {
     labelSelector: Object.entries(selector)
       .map(([key, value]) => `${key}=${value}`)
       .join(),
     fieldSelector: 'status.phase!=Succeeded,status.phase!=Failed',
-    limit: String(MOST_PODS),
   }
+  const pods: PodSight[] = []
+  const take = (pod: unknown) => {
+    if (pods.length < MOST_PODS) pods.push(limitTexts(podSightOf(pod)))
+    return null
+  }
+  const path = pathOf(PODS, { namespace: metadata.namespace })
+  const timeout = new AbortController()
+  const timer = clock.after(LIST_TIMEOUT_MS, () => timeout.abort())
   try {
-    const page = await api.request({ method: 'GET', path: pathOf(PODS, { namespace: metadata.namespace }), query })
-    const pods = listAt(page, 'items').slice(0, MOST_PODS).map(podSightOf)
-    return { selector, pods, isAll: textAt(page, 'metadata', 'continue') === '' }
+    const isAll = await listFirstPage({ api, slices, signal: timeout.signal, path, query, take }, MOST_PODS)
+    return { selector, pods, isAll }
   } catch (thrown) {
     if (thrown instanceof Fault) return null
     throw thrown
+  } finally {
+    timer.cancel()
   }
+}
+
+/** `podSightOf` limits the lists. This bounds and copies each string, because a substring keeps its whole original in memory. */
+function limitTexts({ name, address, isReady, waiting, unplaced, nodeSelector, ports }: PodSight): PodSight {
+  return {
+    name: limitText(name),
+    address: limitText(address),
+    isReady,
+    waiting: limitText(waiting),
+    unplaced: limitText(unplaced),
+    nodeSelector: Object.fromEntries(
+      Object.entries(nodeSelector).map(([key, value]) => [limitText(key), limitText(value)]),
+    ),
+    ports: ports.map((port) => ({ ...port, name: limitText(port.name) })),
+  }
+}
+
+function limitText(text: string): string {
+  return copyString(text.slice(0, MAX_TEXT_CHARS))
 }
 
 /** Tries the TCP ports in the `spec` of a Service on some of the ready Pods. */

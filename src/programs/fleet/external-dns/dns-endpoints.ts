@@ -9,21 +9,20 @@ import {
   annotationProblem,
   endpointProblem,
   type FoundEndpoint,
-  foundEndpoint,
   GLOBAL_SERVICE_LABEL,
-  rivalsIn,
 } from '../../../fleet/dns-rivals.ts'
 import { type HostnameClaim, ownersOf, takenProblem } from '../../../fleet/hostnames.ts'
 import type { FleetOutcome } from '../../../fleet/outcome.ts'
 import type { ServiceProblem } from '../../../fleet/service-problems.ts'
-import { APPLY_PATCH, isThere, type KubeApi, KubeFault } from '../../../kube/api.ts'
+import { APPLY_PATCH, hasCode, isThere, type KubeApi, KubeFault } from '../../../kube/api.ts'
 import { DNS_ENDPOINTS, GLOBAL_SERVICES, pathOf } from '../../../kube/resource.ts'
 import type { Clock, Timer } from '../../../lib/clock.ts'
+import { Fault } from '../../../lib/fault.ts'
 import type { Log } from '../../../lib/log.ts'
-import { listAt } from '../../../lib/unchecked.ts'
 import { WorkQueue } from '../../../lib/workqueue.ts'
 import type { OwnCluster } from '../own-cluster.ts'
 import type { Publisher } from '../publisher.ts'
+import { type EndpointIndex, listEndpoints } from './list-endpoints.ts'
 
 export type DnsEndpointsOptions = Readonly<{
   api: KubeApi
@@ -59,6 +58,7 @@ export class DnsEndpoints implements Publisher {
   readonly #turns = new Map<string, { hasBegun: boolean }>()
   /** By GlobalService: when its DNSEndpoint was found as it should be, and not yet read by ExternalDNS. */
   readonly #unreadMs = new Map<string, number>()
+  readonly #closing = new AbortController()
   #timer: Timer | null = null
 
   constructor(options: DnsEndpointsOptions) {
@@ -98,6 +98,7 @@ export class DnsEndpoints implements Publisher {
   close(): void {
     this.#timer?.cancel()
     this.#queue.close()
+    this.#closing.abort()
   }
 
   /** Null: what is written stays for now. */
@@ -121,39 +122,42 @@ export class DnsEndpoints implements Publisher {
     const { clock, leads } = this.#options
     this.#timer?.cancel()
     this.#timer = clock.after(AGAIN_MS, () => this.#queue.add(ALL))
-    if (leads()) await this.#follow(await this.#find())
+    if (!leads()) return
+    const services = new Map([...this.#wanted].map(([key, { service }]) => [key, service]))
+    await this.#follow(services, await this.#find(services))
   }
 
-  async #find(): Promise<readonly FoundEndpoint[]> {
+  async #find(services: ReadonlyMap<string, HostnameClaim>): Promise<EndpointIndex> {
     try {
-      const answer = await this.#options.api.request({ method: 'GET', path: pathOf(DNS_ENDPOINTS) })
-      return listAt(answer, 'items').map(foundEndpoint)
+      return await listEndpoints(this.#options.api, services, this.#closing.signal)
     } catch (thrown) {
-      if (!(thrown instanceof KubeFault)) throw thrown
+      if (!(thrown instanceof Fault) || this.#closing.signal.aborted) throw thrown
+      // The API server's message may name a DNSEndpoint of any namespace, so only the log gets it.
+      const problem = failure(thrown, 'DNSEndpoints cannot be listed; the log of the fleet controller has the reason')
       const named = [...this.#wanted].filter(([, { service }]) => service.hostnames.length > 0)
-      for (const [key] of named) this.#report(key, failure(thrown))
+      for (const [key] of named) this.#report(key, problem, thrown.message)
       throw thrown
     }
   }
 
-  /** Takes all DNSEndpoints, and writes those that are not as they should be. Throws the first KubeFault after all were tried. */
-  async #follow(found: readonly FoundEndpoint[]): Promise<void> {
+  /**
+   * Writes the DNSEndpoints that are not as they should be. A GlobalService that is not in `listed` came during the list, and
+   * has queued the next one. Throws the first KubeFault after all were tried.
+   */
+  async #follow(listed: ReadonlyMap<string, unknown>, found: EndpointIndex): Promise<void> {
     const wanted = [...this.#wanted] // more may come while this writes
     const owners = ownersOf(new Map(wanted.map(([key, { service }]) => [key, service])))
-    const byOwner = new Map(found.map((endpoint) => [endpoint.owner, endpoint]))
-    // Anybody can set our label, so it counts only on the one DNSEndpoint that we maintain for an existing GlobalService.
-    const isOurs = (one: FoundEndpoint) => this.#wanted.has(one.owner ?? '') && byOwner.get(one.owner) === one
-    const rivals = rivalsIn(found.map((one) => (isOurs(one) ? one : { ...one, owner: null })))
     let first: KubeFault | null = null
     for (const [key, { service, records }] of wanted) {
-      const ours = byOwner.get(key)
+      if (!listed.has(key)) continue
+      const ours = found.ours.get(key)
       const own = records?.filter(({ dnsName }) => owners.get(dnsName) === key)
       const fault = own ? await faultOf(this.#write(key, own, ours)) : null
       first ??= fault
       const taken = service.hostnames.find((hostname) => owners.get(hostname) !== key)
       const older = taken === undefined ? null : takenProblem(taken, { key, owner: owners.get(taken) }, new Set())
-      const other = older ?? endpointProblem({ ...service, key }, rivals) ?? this.#readProblem(key, ours)
-      this.#report(key, fault ? failure(fault) : other)
+      const other = older ?? endpointProblem({ ...service, key }, found.rivals) ?? this.#readProblem(key, ours)
+      this.#report(key, fault ? failure(fault, fault.message) : other)
     }
     if (first) throw first
   }
@@ -192,10 +196,10 @@ export class DnsEndpoints implements Publisher {
     return { code: 'dnsEndpointNotRead', message }
   }
 
-  #report(key: string, problem: ServiceProblem | null): void {
+  #report(key: string, problem: ServiceProblem | null, error?: string): void {
     if (isDeepStrictEqual(this.#problems.get(key) ?? null, problem)) return
     const { log, onChange } = this.#options
-    if (problem) log.warn(problem.message, { code: problem.code, service: key })
+    if (problem) log.warn(problem.message, { code: problem.code, service: key, ...(error !== undefined && { error }) })
     if (problem) this.#problems.set(key, problem)
     else this.#problems.delete(key)
     onChange(key)
@@ -213,8 +217,10 @@ async function faultOf(write: Promise<void>): Promise<KubeFault | null> {
   }
 }
 
-function failure({ kind: { code }, message }: KubeFault): ServiceProblem {
+function failure(fault: unknown, message: string): ServiceProblem {
   const { plural, group } = DNS_ENDPOINTS
-  const why = code === 'notFound' ? `there is no definition ${plural}.${group}; install that of ExternalDNS` : message
+  const why = hasCode(fault, 'notFound')
+    ? `there is no definition ${plural}.${group}; install that of ExternalDNS`
+    : message
   return { code: 'dnsEndpointNotWritten', message: `the addresses cannot be handed to ExternalDNS: ${why}` }
 }
