@@ -13,13 +13,13 @@ import {
   drop,
   isUp,
   ourPeer,
-  ourPeerIs,
   ourPeers,
   type Said,
   saidOf,
   saidSince,
   theirBfd,
   undrop,
+  waitForStableBfd,
 } from './bfd-scene.ts'
 import { advertisement, node, peer, pool, service } from './bgp-objects.ts'
 import { BgpScene, eventually } from './bgp-scene.ts'
@@ -121,7 +121,7 @@ function routerOf(name: string): Router {
 async function comesUp(name: string, by = us): Promise<void> {
   const router = routerOf(name)
   const says = (): string => `${router.describe()} ${JSON.stringify(told(name)(), null, 1)}`
-  await ourPeerIs({ host: 'node', name, says }, isUp)
+  await waitForStableBfd({ host: 'node', name, says })
   await eventually(
     async () => ((await theirBfd(router, by)).isUp ? true : undefined),
     async () => `${(await theirBfd(router, by)).text} ${says()}`,

@@ -85,6 +85,19 @@ export function isUp({ state, bfd }: OurPeer): boolean {
   return state === 'Established' && bfd?.state === 'Up'
 }
 
+/**
+ * Waits until BGP and BFD are up and a further BFD packet has arrived. Call it before breaking the path: silence that
+ * begins just when BGP comes up is treated as a replaced BFD session, which gets 3 s to come back (decision 0014).
+ */
+export async function waitForStableBfd(target: Parameters<typeof ourPeerIs>[0]): Promise<void> {
+  let first: OurPeer | null = null
+  await ourPeerIs(target, (peer) => {
+    if (!isUp(peer)) return false
+    if (first?.flaps !== peer.flaps) first = peer
+    return peer.bfd?.counters.controlIn !== first.bfd?.counters.controlIn
+  })
+}
+
 /** All that our speaker has said of this peer: of its BGP session, and of BFD with it. */
 export function saidOf(scene: BgpScene, speaker: Program, peer: string): Said[] {
   const lines = scene.logOf(speaker).split('\n')

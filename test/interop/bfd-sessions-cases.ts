@@ -10,10 +10,8 @@ import { freeze } from '../lab/wire-namespace.ts'
 import { bfdProfile, every, nodeAt, OURS, THEIRS, theirs } from './bfd-objects.ts'
 import {
   drop,
-  isUp,
   metricsOf,
   ourPeer,
-  ourPeerIs,
   ourPeers,
   type Said,
   saidOf,
@@ -21,6 +19,7 @@ import {
   setCable,
   theirBfd,
   undrop,
+  waitForStableBfd,
 } from './bfd-scene.ts'
 import { advertisement, node, peer, pool, service } from './bgp-objects.ts'
 import { BgpScene, eventually } from './bgp-scene.ts'
@@ -171,7 +170,7 @@ const told = (name: string) => (): readonly Said[] => saidOf(scene, speaker, nam
 
 async function isUpOnBothSides(row: Row, router: Router): Promise<void> {
   const says = (): string => `${router.describe()}\n${JSON.stringify(told(row.name)(), null, 1)}`
-  await ourPeerIs({ host: 'node', name: row.name, says }, isUp)
+  await waitForStableBfd({ host: 'node', name: row.name, says })
   const { address } = endsOf(row)
   await eventually(
     async () => ((await theirBfd(router, address)).isUp ? true : undefined),

@@ -10,7 +10,7 @@ import type { Program } from '../../lab/program.ts'
 import type { Router, SeenRoute } from '../../lab/routers/router.ts'
 import { FLEET_ADDRESS, FLEET_RANK } from '../../src/model/fleet.ts'
 import { bfdProfile, every, theirs } from '../interop/bfd-objects.ts'
-import { isUp, ourPeerIs, setCable } from '../interop/bfd-scene.ts'
+import { setCable, waitForStableBfd } from '../interop/bfd-scene.ts'
 import { advertisement, node, peer, pool, service } from '../interop/bgp-objects.ts'
 import { BgpScene, eventually } from '../interop/bgp-scene.ts'
 
@@ -132,7 +132,7 @@ test('another rank is one UPDATE in the same session', async () => {
 test('a cluster is lost: each router forwards to the other one within a second', async (context) => {
   for (const name of NAMES) configure(name, { bfdProfile: 'quick' })
   for (const { host } of NODES) {
-    for (const { name } of ROUTERS) await ourPeerIs({ host, name, says }, isUp)
+    for (const { name } of ROUTERS) await waitForStableBfd({ host, name, says })
   }
   await servedBy('a')
   const command = ['env', 'TZ=UTC', 'ip', '-o', '-ts', 'monitor', 'route']
