@@ -11,6 +11,7 @@ import { after, before, test } from 'node:test'
 import type { Manifest } from '../../lab/cluster/api-client.ts'
 import type { ApiServer } from '../../lab/cluster/api-server.ts'
 import { apply, readManifests } from '../../lab/cluster/apply.ts'
+import { serviceAccount } from '../../lab/cluster/credentials.ts'
 import { endpointSlice, metallb, pool, service } from '../../lab/cluster/objects.ts'
 import { observed, observedAll } from '../../lab/cluster/observe.ts'
 import { type ClusterProgram, LAUNCHER } from '../../lab/cluster/program.ts'
@@ -144,6 +145,42 @@ test('a Gateway that names the address of another Service does not drive it out,
   await server.client.delete(service('late'))
 })
 
+const RESERVATIONS = '/apis/ipam.metallb.io/v1alpha1/namespaces/metallb-system/addressreservations'
+
+function reserve(name: string, ip: string, owner: string): Promise<Manifest> {
+  const metadata = { name, namespace: 'metallb-system' }
+  const spec = { addresses: [ip], service: owner }
+  return server.client.create({ apiVersion: 'ipam.metallb.io/v1alpha1', kind: 'AddressReservation', metadata, spec })
+}
+
+test('a speaker may not list AddressReservations, and announces a reserved address only for its owner', async () => {
+  assert.equal((await server.clientFor(serviceAccount('speaker').name).send('GET', RESERVATIONS)).status, 403)
+  await reserve('bank', '192.0.2.90', 'bank/web')
+  await reserve('owner', '192.0.2.91', 'default/owner')
+  await gateway(ADDRESSED, 'intruder', { by: 'nginx', ip: '192.0.2.90' })
+  await gateway(ADDRESSED, 'owner', { by: 'nginx', ip: '192.0.2.91' })
+  await serves('owner', '192.0.2.91')
+  assert.equal(await answers(tap, '192.0.2.90'), false)
+})
+
+test('a reservation for another Service withdraws the address of a Gateway', async () => {
+  await gateway(ADDRESSED, 'early', { by: 'nginx', ip: '192.0.2.92' })
+  await serves('early', '192.0.2.92')
+  await reserve('later', '192.0.2.92', 'bank/later')
+  await answersSoon(tap, '192.0.2.92', false)
+})
+
+test('without a controller, a new speaker announces the approved addresses, and none that is reserved meanwhile', async () => {
+  await Promise.all(programs.map((program) => program.stop()))
+  await reserve('meanwhile', '192.0.2.93', 'bank/meanwhile')
+  await gateway(ADDRESSED, 'unseen', { by: 'nginx', ip: '192.0.2.93' })
+  programs = [await startPod(server, { program: 'speaker', name: 'speaker-alone', port: 9122 })]
+  await serves('nginx', '192.0.2.64')
+  await serves('owner', '192.0.2.91')
+  assert.equal(await answers(tap, '192.0.2.93'), false)
+  await start(2)
+})
+
 test('a pool that loses both fields, as with the definitions of MetalLB: Envoy keeps its address, NGINX is silent', async () => {
   await apply(server.client, [pool('gateways', '192.0.2.64/27')])
   await answersSoon(tap, '192.0.2.64', false)
@@ -151,7 +188,7 @@ test('a pool that loses both fields, as with the definitions of MetalLB: Envoy k
 })
 
 test('--lb-class of the guide serves Services without a class, and those of NGINX', async () => {
-  await start(2, LB_CLASS)
+  await start(3, LB_CLASS)
   await serves('nginx', '192.0.2.64')
   await serves('envoy', '192.0.2.84')
   await server.client.create(service('next'))
