@@ -29,7 +29,7 @@ export function reservationFor({ promises }: Ledger, { key, annotations }: Servi
 
 /**
  * Whether a Service (`namespace/name`) may use an address that another program wrote into its status. `reservation` is the one
- * that counts for the address, and `retainedFor` are the Services for which it is retained. Controller and speakers both ask here.
+ * that counts for the address, and `retainedFor` are the Services for which it is retained. The allocator and reservation-cache.ts both ask here.
  */
 export function isEntitled(
   service: string,

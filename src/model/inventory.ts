@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import type { KubeObject } from '../lib/object.ts'
+import { isApprovalList } from './approved-addresses.ts'
 import type { Report } from './report.ts'
 
 const CONFIGURATION_KINDS: ReadonlySet<string> = new Set([
@@ -44,7 +46,9 @@ export function takeInventory(
 }
 
 /** Whether the object belongs to a configuration, even if it is one of metallb.io in the wrong namespace. */
-export function isConfiguration({ apiVersion, kind, metadata }: KubeObject, namespace: string): boolean {
+export function isConfiguration(object: KubeObject, namespace: string): boolean {
+  const { apiVersion, kind, metadata } = object
+  if (isApprovalList(object)) return false
   return apiVersion === 'v1'
     ? CORE_KINDS.has(kind) && (!NAMESPACED.has(kind) || metadata.namespace === namespace)
     : apiVersion.startsWith('metallb.io/') && CONFIGURATION_KINDS.has(kind)

@@ -109,7 +109,8 @@ async function startAll(): Promise<void> {
 async function configure(): Promise<void> {
   const passwordSecret = { name: 'tor-password' }
   const peering = { myASN: 64500, peerASN: 64501, peerAddress: '10.0.0.9', enableGracefulRestart: true, passwordSecret }
-  await apply(client, [metallb('IPAddressPool', 'a', { addresses: ['192.0.2.1-192.0.2.9'], keepFor: '1s' })])
+  const spec = { addresses: ['192.0.2.1-192.0.2.9'], keepFor: '1s', announceClasses: ['example.com/gateway'] }
+  await apply(client, [metallb('IPAddressPool', 'a', spec)])
   await apply(client, [metallb('L2Advertisement', 'a', {}), metallb('BGPAdvertisement', 'a', {})])
   await apply(client, [metallb('BGPPeer', 'tor', peering, 'v1beta2'), password('first')])
   await apply(client, [service('web'), endpointSlice('web', [NODE])])

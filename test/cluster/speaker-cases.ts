@@ -348,7 +348,11 @@ test('only what is needed is asked for', () => {
   )
   assert.equal(selectors.get('services'), 'spec.type=LoadBalancer')
   assert.equal(selectors.get('endpointslices'), 'kubernetes.io/service-name,!service.kubernetes.io/headless')
-  assert.equal(selectors.get('configmaps'), 'metadata.name=bgpextras')
+  const configMaps = asked
+    .filter(({ objectRef }) => objectRef?.resource === 'configmaps')
+    .map(({ objectRef }) => objectRef?.name)
+  assert.deepEqual(new Set(configMaps), new Set(['bgpextras', 'metallb-approved-addresses']))
+  assert.equal(selectors.has('addressreservations'), false)
   assert.equal(selectors.has('namespaces'), false)
   assert.equal(selectors.get('secrets'), 'metadata.name=metallb-bgp-passwords')
 })

@@ -15,6 +15,7 @@ import { configurationIn, type OpenApi, openApi } from '../daemon/open-api.ts'
 import { podOf } from '../daemon/own-pod.ts'
 import { type Duties, Replica } from '../daemon/replica.ts'
 import type { ControllerFlags } from '../flags/daemon-flags.ts'
+import { AddressApprover } from './address-approver.ts'
 import { watchAnnouncements } from './announcers.ts'
 import { BarredSpeakers } from './barred-speakers.ts'
 import type { Controller, ControllerOptions, StatusReaders } from './controller.ts'
@@ -36,7 +37,7 @@ const MOMENT_MS = 300
 /** What differs between a controller in a cluster and one on a directory of manifests. */
 export type ControllerEnvironment = Pick<
   ControllerOptions,
-  'namespace' | 'source' | 'sink' | 'keeper' | 'installation' | 'announcements' | 'findWriter'
+  'namespace' | 'source' | 'sink' | 'keeper' | 'approver' | 'installation' | 'announcements' | 'findWriter'
 > &
   Readonly<{
     /** Null for a directory. */
@@ -57,6 +58,7 @@ export async function openCluster(flags: ControllerFlags, log: Log): Promise<Con
   const { sink, installation, signal } = replica
   const mayWrite = () => replica.mayWrite()
   const keeper = new Keeper({ ...place, mayWrite })
+  const approver = new AddressApprover({ ...place, mayWrite })
   // The copier wraps LastingSource: while the definition of BGPPeers is missing, speakers still need the passwords.
   const passwords = new PasswordCopier(replica.source, { ...place, mayWrite })
   const speakers = new SpeakerSurvey(place)
@@ -91,7 +93,7 @@ export async function openCluster(flags: ControllerFlags, log: Log): Promise<Con
   const readers = { installation, announcements, findWriter: (service: KubeObject) => findWriter(api, service) }
   const cluster = clusterReader({ ...place, speakers, barred, hasWebhooks: flags['webhook-mode'] !== 'disabled' })
   const leader = () => replica.leader
-  return { api, namespace, source: passwords, sink, keeper, ...readers, leader, cluster, join }
+  return { api, namespace, source: passwords, sink, keeper, approver, ...readers, leader, cluster, join }
 }
 
 type Led = OpenApi &

@@ -25,6 +25,7 @@ import { Configuration } from '../daemon/configuration.ts'
 import { obstacleTo } from '../daemon/held-back.ts'
 import type { Installation } from '../daemon/installation.ts'
 import { ProblemLog } from '../daemon/problem-log.ts'
+import type { AddressApprover } from './address-approver.ts'
 import { Allocations } from './allocations.ts'
 import { AnnouncedConditions } from './announced.ts'
 import type { AnnouncementWatch, AnnouncerHooks } from './announcers.ts'
@@ -55,6 +56,8 @@ export type ControllerOptions = Readonly<{
   standby?: boolean
   /** Stores the last valid configuration for restarts. */
   keeper?: Pick<Keeper, 'load' | 'keep' | 'forget'>
+  /** Tells speakers which addresses of other classes they may announce. On a directory they read the reservations themselves. */
+  approver?: AddressApprover
   /** Reads what speakers announce. Without it, the condition metallb.io/Announced is not maintained. */
   announcements?: StatusReaders
   /** Tells whether addresses of no pool have another reason than a deleted pool; not needed for a directory. */
@@ -179,6 +182,7 @@ export class Controller {
     this.#calls++
     this.#isDue = false
     this.#options.keeper?.forget()
+    this.#options.approver?.stopLeading()
     this.#announced?.stopLeading()
     this.#term?.drop()
     this.#term = null
@@ -232,6 +236,7 @@ export class Controller {
     await this.#loop.idle()
     this.#loop.close()
     this.#networks.close()
+    this.#options.approver?.close()
     this.#probeWaiter?.close()
     this.#announced?.stopLeading()
     await this.#term?.close()
@@ -257,6 +262,7 @@ export class Controller {
     }
     if (this.#configuration.stale) {
       const model = this.#configuration.reload()
+      if (model) this.#options.approver?.setPools(model)
       if (model) this.#announced?.lost(lostNodes(model))
       this.#announced?.reconsider()
     }
@@ -265,6 +271,7 @@ export class Controller {
     const { model } = this.#configuration
     if (!this.#term) return
     this.#options.keeper?.keep(this.#configuration.valid)
+    this.#options.approver?.publish()
     this.#term.avoid(this.#networks.taken(model), this.#probeWaiter?.update(model) ?? new Set())
     if (model)
       this.#term.configure(model, model.heldPools.length === 0 ? '' : obstacleTo('pools', this.#configuration.problems))
@@ -276,11 +283,13 @@ export class Controller {
     this.#networks.take(event)
     this.#silences.take(event)
     this.#dark.take(event)
+    this.#options.approver?.apply(event)
     const promise = this.#promises.take(event)
     if (promise) return this.#term?.takePromise(promise)
     if (this.#configuration.apply(event)) return
     const change = this.#services.take(event)
     if (!change) return
+    this.#options.approver?.setService(change.key, this.#services.foreign.get(change.key)?.service)
     this.#term?.take(change, event.object)
     const held = this.#services.get(change.key)?.held
     const isStrict = needsPermit(event.object.metadata)

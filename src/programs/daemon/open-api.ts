@@ -6,6 +6,7 @@ import { inClusterConfig } from '../../kube/config.ts'
 import { CONFIG_MAPS, CONFIGURATION, NODES } from '../../kube/resource.ts'
 import type { WatchedResource } from '../../kube/source.ts'
 import { VERSION } from '../../lib/version.ts'
+import { APPROVED_ADDRESSES } from '../../model/approved-addresses.ts'
 import type { DaemonName } from './daemon.ts'
 
 /** `namespace` is the one whose metallb.io objects count. */
@@ -24,11 +25,13 @@ export async function openApi(
   return { api, namespace: flags.namespace || access.namespace }
 }
 
-/** All that the model reads except Secrets: each daemon may read different ones. */
+/** The approved addresses, and all that the model reads except Secrets: each daemon may read different ones. */
 export function configurationIn(namespace: string): readonly WatchedResource[] {
   return [
     { resource: NODES },
     { resource: CONFIG_MAPS, namespace, fieldSelector: 'metadata.name=bgpextras' },
+    // Only spec.announceClasses needs this ConfigMap, so a missing right must not stop anything else.
+    { resource: CONFIG_MAPS, namespace, fieldSelector: `metadata.name=${APPROVED_ADDRESSES}`, optional: true },
     ...CONFIGURATION.map((resource) => ({ resource, namespace })),
   ]
 }

@@ -1,18 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
 import { isDeepStrictEqual } from 'node:util'
 import { AddressLists } from '../../ipam/address-lists.ts'
+import { ReservationCache } from '../../ipam/reservation-cache.ts'
 import { formatIp, parseIp } from '../../lib/ip.ts'
 import { type KubeObject, type ObjectEvent, RESERVATION } from '../../lib/object.ts'
 import type { Problem } from '../../lib/problem.ts'
+import { isApprovalList } from '../../model/approved-addresses.ts'
 import { type Endpoint, parseEndpointSlice } from '../../model/endpoint.ts'
 import { PoolIndex } from '../../model/pool-index.ts'
 import { type AnnouncedService, handles, listedPart, parseService } from '../../model/service.ts'
 import { MixedGates } from '../../plan/gate.ts'
+import { ApprovalCache } from './approval-cache.ts'
 import type { ReadinessDelay } from './readiness-delay.ts'
-import { ReservationCache } from './reservation-cache.ts'
 
 /** `uid` is that of the Service, '' if a file has it. */
 export type Known = Readonly<{ service: AnnouncedService; uid: string; endpoints: readonly Endpoint[] }>
+
+export type CatalogOptions = Readonly<{
+  /** --lb-class; empty if it is not given. */
+  classes: readonly string[]
+  /** The namespace whose AddressReservations or approvals count. */
+  namespace?: string
+  /** Whether Services of other classes need the controller's approval, as in a cluster. Otherwise AddressReservations decide. */
+  needsApprovals?: boolean
+}>
 
 /** `serving`: its distinct endpoints. */
 type Slice = Readonly<{ name: string; serving: readonly Endpoint[] }>
@@ -37,6 +48,7 @@ export class Catalog {
     const ip = parseIp(address)
     return Boolean(ip && this.#pools.find(ip)?.announceClasses.length)
   })
+  readonly #approvals: ApprovalCache | null
   readonly #namespace: string | undefined
   readonly #classes: readonly string[]
   /** Also those of other classes that have an address: a pool may list their class later. */
@@ -51,8 +63,8 @@ export class Catalog {
   readonly #tracked = new Map<string, Set<string>>()
   readonly #delay: ReadinessDelay | undefined
 
-  /** `namespace` is the one whose AddressReservations count. */
-  constructor({ classes, namespace }: { classes: readonly string[]; namespace?: string }, delay?: ReadinessDelay) {
+  constructor({ classes, namespace, needsApprovals }: CatalogOptions, delay?: ReadinessDelay) {
+    this.#approvals = needsApprovals ? new ApprovalCache() : null
     this.#namespace = namespace
     this.#delay = delay
     this.#classes = classes
@@ -70,15 +82,15 @@ export class Catalog {
     const present = type === 'applied'
     if (object.kind === 'Service') return this.#takeService(object, present)
     if (object.kind === 'EndpointSlice') return this.#takeSlice(object, present)
-    if (object.kind === RESERVATION && object.metadata.namespace === this.#namespace)
-      return this.#reservations.apply({ type, object }).flatMap((address) => this.#others.all(address))
-    return []
+    if (object.metadata.namespace !== this.#namespace) return []
+    const cache = object.kind === RESERVATION ? this.#reservations : isApprovalList(object) ? this.#approvals : null
+    return cache?.apply({ type, object }).flatMap((address) => this.#others.all(address)) ?? []
   }
 
   get(key: string): Known | undefined {
     const found = this.#services.get(key)
     const isOurs = (address: string) =>
-      this.#ours.first(address, key) !== undefined || !this.#reservations.permits(key, address)
+      this.#ours.first(address, key) !== undefined || !(this.#approvals ?? this.#reservations).permits(key, address)
     const service =
       found && (handles(this.#classes, found.service) ? found.service : listedPart(found.service, this.#pools, isOurs))
     if (!found || !service) return undefined

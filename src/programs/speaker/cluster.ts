@@ -8,7 +8,7 @@ import { statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import { findingsOf } from '../../advice/look-report.ts'
 import type { KubeApi } from '../../kube/api.ts'
-import { ADDRESS_RESERVATIONS, ENDPOINT_SLICES, SECRETS, SERVICES } from '../../kube/resource.ts'
+import { ENDPOINT_SLICES, SECRETS, SERVICES } from '../../kube/resource.ts'
 import { type KubeSource, openSource, type WatchedResource } from '../../kube/source.ts'
 import { Versions } from '../../kube/versions.ts'
 import type { Responder } from '../../l2/responder.ts'
@@ -265,8 +265,6 @@ function wantedIn(namespace: string): readonly WatchedResource[] {
     { resource: ENDPOINT_SLICES, labelSelector: slices, canWait: sliceCanWait },
     { resource: SECRETS, namespace, fieldSelector: `metadata.name=${PASSWORDS}` },
     ...configurationIn(namespace),
-    // They only restrict spec.announceClasses, so a missing CRD or right must not keep this node from announcing.
-    { resource: ADDRESS_RESERVATIONS, namespace, optional: true },
   ]
 }
 

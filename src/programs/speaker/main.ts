@@ -175,6 +175,7 @@ async function openParts(flags: SpeakerFlags, environment: Configured, log: Log)
     namespace,
     node,
     classes: flags['lb-class'],
+    needsApprovals: flags.manifests === '',
     ignoreExcludeLabel,
     drainOnCordon,
   })

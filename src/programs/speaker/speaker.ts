@@ -25,7 +25,7 @@ import { gateOf } from '../../plan/gate.ts'
 import type { World } from '../../plan/world.ts'
 import { Configuration } from '../daemon/configuration.ts'
 import { ProblemLog } from '../daemon/problem-log.ts'
-import { Catalog, type Known } from './catalog.ts'
+import { Catalog, type CatalogOptions, type Known } from './catalog.ts'
 import type { Finder } from './connections/finder.ts'
 import { Decisions, PROTOCOLS, type Protocol } from './decisions.ts'
 import { DrainReport } from './drain-report.ts'
@@ -50,8 +50,6 @@ export type SpeakerOptions = Readonly<{
   namespace: string
   /** Name of our Node. */
   node: string
-  /** --lb-class; empty if it is not given. */
-  classes: readonly string[]
   ignoreExcludeLabel: boolean | null
   /** --drain-on-cordon. */
   drainOnCordon: boolean
@@ -71,7 +69,8 @@ export type SpeakerOptions = Readonly<{
   finder?: Finder | undefined
   /** Other stations that claim addresses announced here. */
   conflicts?: ConflictReadings & Pick<SpeakerObserver, 'planned'>
-}>
+}> &
+  CatalogOptions
 
 /**
  * After a shorter pause the news waits in our own sockets, as it does while a process is busy. Reading all objects

@@ -138,6 +138,11 @@ rules:
     resources: [configmaps]
     resourceNames: [bgpextras]
     verbs: [list, watch]
+  # The addresses that speakers may announce for Services of other classes.
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [metallb-approved-addresses]
+    verbs: [list, watch]
   # The last valid configuration, for processes that start while an object has an error.
   - apiGroups: [""]
     resources: [configmaps]
@@ -194,7 +199,7 @@ rules:
     verbs: [patch]
   - apiGroups: [""]
     resources: [configmaps]
-    resourceNames: [metallb-last-valid]
+    resourceNames: [metallb-last-valid, metallb-approved-addresses]
     verbs: [create, patch]
   # Passwords of BGP peers. The controller reports a Secret that is missing or has the wrong type.
   - apiGroups: [""]
@@ -224,10 +229,6 @@ rules:
   - apiGroups: [metallb.io]
     resources: [servicel2statuses, servicebgpstatuses, bgpsessionstates]
     verbs: [list, watch, create, delete]
-  # A reserved or retained address is not announced for another tenant's Gateway.
-  - apiGroups: [ipam.metallb.io]
-    resources: [addressreservations]
-    verbs: [list, watch]
   - apiGroups: [metallb.io]
     resources: [configurationstates]
     verbs: [watch]

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-import { AddressLists } from '../../ipam/address-lists.ts'
-import { isEntitled } from '../../ipam/promised.ts'
-import { Promises } from '../../ipam/promises.ts'
-import { isNote, type ObjectEvent, refOf } from '../../lib/object.ts'
-import { parseNote, parseReservation, serviceOfNote } from '../../model/reservation.ts'
+
+import { isNote, type ObjectEvent, refOf } from '../lib/object.ts'
+import { parseNote, parseReservation, serviceOfNote } from '../model/reservation.ts'
+import { AddressLists } from './address-lists.ts'
+import { isEntitled } from './promised.ts'
+import { Promises } from './promises.ts'
 
 /**
- * Tracks for whom addresses are reserved or retained, so that a speaker does not announce them for another tenant's Gateway.
+ * Tracks for whom addresses are reserved or retained, so that they are not announced for another tenant's Gateway.
  * An address that will be retained already counts while its Service exists. Otherwise it would be unprotected from the deletion
  * of the Service until a controller has recorded that.
  */
