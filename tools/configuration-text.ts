@@ -61,7 +61,7 @@ export const ANNOTATIONS: Readonly<Record<AnnotationName | typeof WRITTEN, Annot
 
 export const AROUND_SERVICES = `The older prefix \`metallb.universe.tf/\` works, too. If clusters share a Service, their fleet controllers add
 \`fleet.metallb.io/address\`, \`fleet.metallb.io/rank\` and \`fleet.metallb.io/permits\`. Do not set these: from Kubernetes 1.30 on, an admission
-policy refuses them from users who may not write the status of GlobalServices.
+policy refuses the first two from users who may not write the status of GlobalServices.
 
 These fields of a Service also matter:
 

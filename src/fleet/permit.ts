@@ -21,7 +21,7 @@ const ANSWER_BYTES = SIGNATURE_AT + 64
 /** A fleet controller that gives permits. */
 export type Issuer = Readonly<{ ip: Ip; key: KeyObject }>
 
-/** The value of the annotation `permits`: the address and the public key, such as `10.244.1.7 mL9…`. */
+/** Formats the address and the public key, such as `10.244.1.7 mL9…`. */
 export function issuerText({ ip, key }: Issuer): string {
   return `${formatIp(ip)} ${key.export({ format: 'jwk' }).x}`
 }

@@ -10,7 +10,7 @@ const PREFIX = 'fleet.metallb.io/'
 export const FLEET_ADDRESS = `${PREFIX}address`
 /** On a Service: a number from 0 on, or `withdrawn`. Without it, the routes are as BGPAdvertisements say. */
 export const FLEET_RANK = `${PREFIX}rank`
-/** On the Service of a strict GlobalService: where speakers ask whether they may announce it (fleet/permit.ts). */
+/** On the Service of a strict GlobalService: speakers announce it only with a permit (fleet/permit.ts), whatever the value. */
 export const FLEET_PERMITS = `${PREFIX}permits`
 /** All that the fleet controller writes to a Service. */
 export const FLEET_ANNOTATIONS: readonly string[] = [FLEET_ADDRESS, FLEET_RANK, FLEET_PERMITS]
@@ -41,8 +41,8 @@ export function needsPermit({ annotations }: Pick<AnnouncedService, 'annotations
   return annotations[FLEET_PERMITS] !== undefined
 }
 
-/** Returns the annotation that names the issuer of a Service's permits; undefined if it has none, or no address to announce. */
-export function getPermitIssuer(
+/** Returns the annotation `permits` of a Service; undefined if it has none, or no address to announce. */
+export function getPermitAnnotation(
   service: Pick<AnnouncedService, 'annotations' | 'ingress'> | undefined,
 ): string | undefined {
   return service?.ingress.some(({ ip }) => ip !== '') ? service.annotations[FLEET_PERMITS] : undefined

@@ -7,7 +7,7 @@ import { serviceAccount } from '../../lab/cluster/credentials.ts'
 import { fieldAt } from '../../lab/cluster/field.ts'
 import { service } from '../../lab/cluster/objects.ts'
 import { until } from '../../lab/wait.ts'
-import { FLEET_ANNOTATIONS } from '../../src/model/fleet.ts'
+import { FLEET_ADDRESS, FLEET_PERMITS, FLEET_RANK } from '../../src/model/fleet.ts'
 
 /** May change Services and their status in the namespace `default`. */
 export const TENANT = serviceAccount('tenant', 'default')
@@ -45,7 +45,11 @@ export function testForgedAnnotations(server: () => ApiServer): void {
     assert.equal((await annotate(TENANT.name, 'own', { 'metallb.io/ip-allocated-from-pool': 'x' })).status, 200)
   })
 
-  for (const key of FLEET_ANNOTATIONS) {
+  test(`a tenant may set ${FLEET_PERMITS}, whose value speakers ignore`, async () => {
+    assert.equal((await annotate(TENANT.name, 'own', { [FLEET_PERMITS]: '1' })).status, 200)
+  })
+
+  for (const key of [FLEET_ADDRESS, FLEET_RANK]) {
     test(`a tenant may keep and remove ${key}, but neither set nor change it`, async () => {
       const body = service('forged', {}, { annotations: { [key]: '1' } })
       assertDenied(await server().clientFor(TENANT.name).send('POST', SERVICES, { body }))

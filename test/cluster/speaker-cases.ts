@@ -351,7 +351,7 @@ test('only what is needed is asked for', () => {
   const configMaps = asked
     .filter(({ objectRef }) => objectRef?.resource === 'configmaps')
     .map(({ objectRef }) => objectRef?.name)
-  assert.deepEqual(new Set(configMaps), new Set(['bgpextras', 'metallb-approved-addresses']))
+  assert.deepEqual(new Set(configMaps), new Set(['bgpextras', 'metallb-approved-addresses', 'metallb-permit-issuer']))
   assert.equal(selectors.has('addressreservations'), false)
   assert.equal(selectors.has('namespaces'), false)
   assert.equal(selectors.get('secrets'), 'metadata.name=metallb-bgp-passwords')

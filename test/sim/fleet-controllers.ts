@@ -114,7 +114,7 @@ export class SimController {
       prober: { set: (members) => void (this.probed = members), sighting: () => undefined },
       witness: null,
       strict: { view: () => ({ first: null, sureUntilWallMs: null, problem: null }), want() {}, forget() {} },
-      results: new Results({ ...common, writer, issuer: '', onDue: onChange }),
+      results: new Results({ ...common, writer, onDue: onChange }),
       publishers: this.publishers,
     })
     this.fleet.start()

@@ -149,6 +149,11 @@ rules:
     resources: [leases]
     resourceNames: [metallb-fleet]
     verbs: [get, watch, update]
+  # To tell the speakers which replica issues the permits of strict GlobalServices.
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [metallb-permit-issuer]
+    verbs: [list, watch, create, patch]
   # To report pools that overlap with those of other clusters.
   - apiGroups: [metallb.io]
     resources: [configurationstates]

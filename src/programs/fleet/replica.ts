@@ -19,10 +19,10 @@ import { formatIp, type Ip } from '../../lib/ip.ts'
 import type { ObjectEvent } from '../../lib/object.ts'
 import { supervise } from '../../lib/supervise.ts'
 import { fieldsOf } from '../../lib/unchecked.ts'
-import { FLEET_PERMITS } from '../../model/fleet.ts'
 import type { DaemonBase, Startable } from '../daemon/daemon.ts'
 import type { OpenApi } from '../daemon/open-api.ts'
 import { podOf } from '../daemon/own-pod.ts'
+import { watchIssuer } from '../daemon/permit-issuer.ts'
 import { Replica } from '../daemon/replica.ts'
 import { Writer } from '../daemon/writer.ts'
 import type { FleetFlags } from '../flags/daemon-flags.ts'
@@ -40,6 +40,7 @@ import { Witness } from './probing/witness.ts'
 import { dnsSetupOf, openPublishers, type PublishersOptions } from './publishers.ts'
 import { Results } from './results.ts'
 import { SERVER_LABEL, ServerPods } from './servers/server-pods.ts'
+import { IssuerPublisher } from './strict/issuer-publisher.ts'
 import { isForLeases, LeaseServers } from './strict/lease-servers.ts'
 import { Strict } from './strict/strict.ts'
 
@@ -67,7 +68,7 @@ export function openReplica(flags: FleetFlags, around: Around): Startable & Read
     return hasLed && !replica.follows()
   }
   const parts = openParts(flags, { ...place, writer, leads, podsOf, ledLast })
-  const { own, others, leaseServers, fleet, pools } = parts
+  const { own, others, leaseServers, fleet, pools, issuer } = parts
   const sources = {
     ...parts,
     self: flags.cluster,
@@ -89,6 +90,7 @@ export function openReplica(flags: FleetFlags, around: Around): Startable & Read
       fleet.change(null) // it goes with the Pod that made it, and is made again
     }
     own.take(events, isInitial)
+    issuer.apply(events)
     isInitial = false
   }
   const start = async () => {
@@ -97,6 +99,7 @@ export function openReplica(flags: FleetFlags, around: Around): Startable & Read
         log.info('leading', { leader: podOf(replica.leader) })
         hasLed = true
         fleet.begin()
+        issuer.reconcile()
         // After an outage of the API server, the watches may pause for longer than the Lease.
         const { leaderSince, source } = replica
         supervise(
@@ -142,12 +145,13 @@ function openParts(flags: FleetFlags, place: Common) {
     ...common,
     servers: leaseServers,
     // While our API server is slow, a new leader may be unable to redirect the speakers. The replica that they ask goes on.
-    writes: (key) => place.ledLast() || own.service(key)?.metadata.annotations[FLEET_PERMITS] === strict.issuer,
+    writes: () => place.ledLast() || issuer.isPublished,
     podIp: flags['pod-ip'],
     bootMs,
     onChange,
   })
-  const results = new Results({ ...common, issuer: strict.issuer, onDue: onChange })
+  const issuer = new IssuerPublisher({ ...place, issuer: strict.issuer })
+  const results = new Results({ ...common, onDue: onChange })
   const { 'cluster-networks': services, 'cluster-node-networks': nodes } = flags
   const borders = { services, nodes, around: (ip: Ip) => own.around(ip) }
   const dns = dnsSetupOf(flags, { others, borders, log })
@@ -156,9 +160,10 @@ function openParts(flags: FleetFlags, place: Common) {
   const fleet: Fleet = new Fleet({ ...common, ...parts })
   const close = () => {
     fleet.stop()
-    for (const part of [own, others, prober, witness, strict, leaseServers, results, ...publishers]) part?.close()
+    for (const part of [own, others, prober, witness, strict, issuer, leaseServers, results, ...publishers])
+      part?.close()
   }
-  return { own, others, leaseServers, states, pools, witness, publishers, dns, fleet, close }
+  return { own, others, leaseServers, states, pools, witness, publishers, dns, fleet, issuer, close }
 }
 
 function openWitness({ witness }: FleetFlags, clock: Clock, onChange: (service: null) => void): Witness | null {
@@ -179,5 +184,6 @@ function wantedIn(namespace: string): readonly WatchedResource[] {
     { resource: BGP_SESSION_STATES, namespace, optional: true },
     { resource: SECRETS, namespace, labelSelector: CLUSTER_LABEL },
     { resource: CONFIGURATION_STATES, namespace, fieldSelector: 'metadata.name=fleet', optional: true },
+    watchIssuer(namespace),
   ]
 }

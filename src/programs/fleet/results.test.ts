@@ -83,7 +83,7 @@ for (const [name, story, expected] of CASES) {
         problems: [],
         unpublished: [],
       })
-    const results = new Results({ issuer: 'here', writer, leads: () => true, clock, onDue: put })
+    const results = new Results({ writer, leads: () => true, clock, onDue: put })
     for (const letter of story.split('')) {
       if (letter === '.') await clock.advance(100)
       else if (letter === 'm') await clock.advance(60_000)
@@ -113,7 +113,7 @@ async function collectIdleWrites(count: number, ms: number) {
     stored.set(key, at(`${writes.length + 1}`, object('GlobalService', { status: write.status })))
     clock.after(10, () => put(key)) // the watch delivers our own write
   }
-  const results = new Results({ issuer: 'here', writer: { status }, leads: () => true, clock, onDue: put })
+  const results = new Results({ writer: { status }, leads: () => true, clock, onDue: put })
   for (let index = 0; index < count; index++) put(`demo-${index}`)
   await clock.advance(ms)
   results.close()
@@ -149,7 +149,7 @@ test('the condition Ready names what is not published and the worst problem of a
 function writtenFor(outcome: FleetOutcome, unpublished: FleetResult['unpublished'] = []): unknown {
   const writes: StatusWrite[] = []
   const writer = { status: (write: StatusWrite) => writes.push(write) }
-  const results = new Results({ issuer: 'here', writer, leads: () => true, clock: new SimClock(), onDue: () => {} })
+  const results = new Results({ writer, leads: () => true, clock: new SimClock(), onDue: () => {} })
   results.write('default/demo', {
     outcome,
     object: object('GlobalService'),
@@ -192,7 +192,7 @@ for (const [name, fields, expected] of CONDITIONS) {
 test('the annotations of the Service are written once, and again if somebody removes them', () => {
   const writes: StatusWrite[] = []
   const writer = { status: (write: StatusWrite) => void (write.object.kind === 'Service' && writes.push(write)) }
-  const results = new Results({ issuer: 'here', writer, leads: () => true, clock: new SimClock(), onDue: () => {} })
+  const results = new Results({ writer, leads: () => true, clock: new SimClock(), onDue: () => {} })
   const put = (service: KubeObject) => {
     results.write('default/demo', {
       outcome: outcomeOf('up', ''),
@@ -216,7 +216,7 @@ test('the annotations of the Service are written once, and again if somebody rem
 
 test('a replica that does not lead writes nothing', () => {
   const writer = { status: () => assert.fail('it writes') }
-  const results = new Results({ issuer: 'here', writer, leads: () => false, clock: new SimClock(), onDue: () => {} })
+  const results = new Results({ writer, leads: () => false, clock: new SimClock(), onDue: () => {} })
   const result = {
     outcome: outcomeOf('up', ''),
     object: object('GlobalService'),
@@ -231,7 +231,7 @@ test('a replica that does not lead writes nothing', () => {
 test('a replica that leads again does not rely on what it handed in before, which may not have been sent', () => {
   const writes: StatusWrite[] = []
   const writer = { status: (write: StatusWrite) => writes.push(write) }
-  const results = new Results({ issuer: 'here', writer, leads: () => true, clock: new SimClock(), onDue: () => {} })
+  const results = new Results({ writer, leads: () => true, clock: new SimClock(), onDue: () => {} })
   const result = {
     outcome: outcomeOf('up', ''),
     object: object('GlobalService'),

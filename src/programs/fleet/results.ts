@@ -21,8 +21,6 @@ import { StatusHeartbeat } from './status-heartbeat.ts'
 
 export type ResultsOptions = Readonly<{
   writer: Readonly<{ status(write: StatusWrite): void }>
-  /** Where speakers ask this replica about strict GlobalServices. */
-  issuer: string
   /** Whether this replica writes. */
   leads(): boolean
   clock: Clock
@@ -90,7 +88,7 @@ export class Results {
     this.#annotate(key, service, {
       [FLEET_ADDRESS]: address,
       [FLEET_RANK]: address !== null || isStrict ? fleetRankText(route) : null,
-      [FLEET_PERMITS]: isStrict ? this.#options.issuer : null,
+      [FLEET_PERMITS]: isStrict ? 'required' : null,
     })
     const worst = worstOf(outcome.status.problems)
     const { isServed, warnings, status } = outcome

@@ -26,6 +26,7 @@ import { type Place, readKept } from '../daemon/kept-configuration.ts'
 import { LastingSource } from '../daemon/lasting-source.ts'
 import { configurationIn, type OpenApi, openApi } from '../daemon/open-api.ts'
 import { findOwnPod } from '../daemon/own-pod.ts'
+import { watchIssuer } from '../daemon/permit-issuer.ts'
 import type { SpeakerFlags } from '../flags/daemon-flags.ts'
 import { serviceCanWait, sliceCanWait } from './can-wait.ts'
 import { DrainCounter } from './connections/drain-counter.ts'
@@ -265,6 +266,7 @@ function wantedIn(namespace: string): readonly WatchedResource[] {
     { resource: ENDPOINT_SLICES, labelSelector: slices, canWait: sliceCanWait },
     { resource: SECRETS, namespace, fieldSelector: `metadata.name=${PASSWORDS}` },
     ...configurationIn(namespace),
+    watchIssuer(namespace),
   ]
 }
 

@@ -169,7 +169,7 @@ async function openParts(flags: SpeakerFlags, environment: Configured, log: Log)
     routing,
     conflicts,
     finder: connections?.finder,
-    permits: openPermits({ clock, bootMs, log }),
+    permits: openPermits({ namespace, trustsAnnotations: environment.api === null, clock, bootMs, log }),
     recall,
     log,
     namespace,

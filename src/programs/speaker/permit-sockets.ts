@@ -54,7 +54,7 @@ export class PermitSockets {
       connection.receivedMs = clock.monotonicMs()
       onAnswer(answer)
     })
-    // Errors are common while a fleet controller restarts, and tenants can provoke them. A permit that expires is logged.
+    // Errors are common while a fleet controller restarts. A permit that expires is logged.
     socket.on('error', ({ message }) => {
       log.debug?.(`permits cannot be requested from ${address}`, { error: message })
       this.#close(address, connection)

@@ -6,28 +6,66 @@ import { SimClock } from '../../../test/sim/clock.ts'
 import { issuerText, parseIssuer, permitAnswer, serviceAskedFor } from '../../fleet/permit.ts'
 import { SURE_MS } from '../../fleet/quorum.ts'
 import { getTenant } from '../../lib/fair-share.ts'
+import { formatIp } from '../../lib/ip.ts'
 import { createLog } from '../../lib/log.ts'
-import { FLEET_PERMITS, getPermitIssuer } from '../../model/fleet.ts'
-import { MAX_ISSUERS_PER_NAMESPACE, MAX_REQUESTS_PER_NAMESPACE, Permits } from './permits.ts'
+import type { ObjectEvent } from '../../lib/object.ts'
+import { FLEET_PERMITS, getPermitAnnotation } from '../../model/fleet.ts'
+import { ISSUER_CONFIG_MAP } from '../daemon/permit-issuer.ts'
+import { MAX_REQUESTS_PER_NAMESPACE, Permits } from './permits.ts'
 
 const SHOP = 'default/shop'
 const [OURS, OTHER] = [generateKeyPairSync('ed25519'), generateKeyPairSync('ed25519')]
 const textOf = ({ publicKey: key }: typeof OURS) => issuerText({ ip: { family: 'ipv4', bits: 0x0a00_0001n }, key })
 
-function open() {
+const NAMESPACE = 'metallb-system'
+const FORGED = issuerText({ ip: { family: 'ipv4', bits: 0x0a00_0002n }, key: OTHER.publicKey })
+
+function createIssuerEvent(issuer: string, namespace: string = NAMESPACE): ObjectEvent {
+  const metadata = { name: ISSUER_CONFIG_MAP, namespace, labels: {}, annotations: {} }
+  return { type: 'applied', object: { apiVersion: 'v1', kind: 'ConfigMap', metadata, data: { issuer } } }
+}
+
+function open({ annotation = 'required', trustsAnnotations = false } = {}) {
   const clock = new SimClock()
-  const scene = { sleptMs: 0, questions: [] as Buffer[], changes: [] as boolean[] }
+  const scene = { sleptMs: 0, questions: [] as Buffer[], addresses: new Set<string>(), changes: [] as boolean[] }
   const permits = new Permits({
-    send: (question) => scene.questions.push(question),
+    namespace: NAMESPACE,
+    trustsAnnotations,
+    send(question, to) {
+      scene.questions.push(question)
+      scene.addresses.add(formatIp(to))
+    },
     clock,
     bootMs: () => clock.monotonicMs() + scene.sleptMs,
     log: { error() {}, warn() {}, info() {}, debug: undefined },
   })
   permits.onChange((service) => scene.changes.push(permits.has(service)))
-  permits.follow(SHOP, textOf(OURS))
+  permits.apply(createIssuerEvent(textOf(OURS)))
+  permits.follow(SHOP, annotation)
   const [first = Buffer.alloc(0)] = scene.questions
   return { clock, scene, permits, first }
 }
+
+test('Permits: an issuer that a tenant names gets no request, and its signature grants nothing', async () => {
+  const { clock, scene, permits } = open({ annotation: FORGED })
+  assert.equal(permits.apply(createIssuerEvent(FORGED, 'default')), false)
+  await clock.advance(2000)
+  for (const question of scene.questions) permits.take(permitAnswer(question, 5000, OTHER.privateKey))
+  assert.deepEqual([[...scene.addresses], permits.has(SHOP)], [['10.0.0.1'], false])
+})
+
+test('Permits: without the ConfigMap nobody is asked', async () => {
+  const { clock, scene, permits } = open({ annotation: FORGED })
+  permits.apply({ ...createIssuerEvent(textOf(OURS)), type: 'deleted' })
+  await clock.advance(3000)
+  assert.equal(scene.questions.length, 1)
+})
+
+test('Permits: with --manifests the annotation names the issuer', () => {
+  const { scene, permits, first } = open({ annotation: FORGED, trustsAnnotations: true })
+  permits.take(permitAnswer(first, 5000, OTHER.privateKey))
+  assert.deepEqual([[...scene.addresses], permits.has(SHOP)], [['10.0.0.2'], true])
+})
 
 test('a permit counts from the question, and ends without any message', async () => {
   const { clock, scene, permits, first } = open()
@@ -49,11 +87,14 @@ test('the time in which the machine slept counts', async () => {
   assert.deepEqual(scene.changes, [true, false])
 })
 
-test('a new leader that knows nothing yet takes no permit away', async () => {
+test('Permits: a new leader that knows nothing yet takes no permit away, and then renews it', async () => {
   const { clock, scene, permits, first } = open()
   permits.take(permitAnswer(first, 5000, OURS.privateKey))
-  permits.follow(SHOP, textOf(OTHER))
-  permits.take(permitAnswer(scene.questions[1] ?? first, 0, OTHER.privateKey))
+  permits.apply(createIssuerEvent(textOf(OTHER)))
+  for (const leftMs of [0, 0, 0, 5000]) {
+    await clock.advance(1000)
+    permits.take(permitAnswer(scene.questions.at(-1) ?? first, leftMs, OTHER.privateKey))
+  }
   await clock.advance(4000)
   assert.deepEqual(scene.changes, [true])
 })
@@ -83,38 +124,38 @@ for (const [name, forge] of Object.entries(FORGERIES)) {
   })
 }
 
-test('an annotation that names nobody causes no question, and a Service without one no timer', async () => {
+test('a ConfigMap that names nobody causes no question, and a Service without the annotation no timer', async () => {
   const { clock, scene, permits } = open()
   for (const text of ['none', '10.0.0.1', `example.com ${'A'.repeat(43)}`]) {
     assert.equal(parseIssuer(text), null)
-    permits.follow(SHOP, text)
+    permits.apply(createIssuerEvent(text))
+    await clock.advance(1000)
   }
   permits.follow(SHOP, undefined)
   await clock.advance(1000)
   assert.deepEqual([scene.questions.length, clock.waiting], [1, 0])
 })
 
-test('getPermitIssuer ignores the annotation of a Service without an address', () => {
+test('getPermitAnnotation ignores the annotation of a Service without an address', () => {
   const annotations = { [FLEET_PERMITS]: 'x' }
-  const issuers = [[], [{ ip: '' }], [{ ip: '192.0.2.1' }]].map((ingress) => getPermitIssuer({ annotations, ingress }))
+  const issuers = [[], [{ ip: '' }], [{ ip: '192.0.2.1' }]].map((ingress) =>
+    getPermitAnnotation({ annotations, ingress }),
+  )
   assert.deepEqual(issuers, [undefined, undefined, 'x'])
 })
 
-for (const [namespaces, addresses] of [
-  [1, 1],
-  [1, 200],
-  [3, 7],
-  [150, 1],
-] as const) {
-  test(`Permits: forged annotations in ${namespaces} namespaces that name ${addresses} addresses stay within the limits`, async () => {
+for (const namespaces of [1, 3, 150]) {
+  test(`Permits: forged annotations in ${namespaces} namespaces stay within the limit and starve no other Service`, async () => {
     const clock = new SimClock()
     const startMs = clock.monotonicMs()
-    const sent: Readonly<{ service: string; to: bigint }>[] = []
+    const sent: string[] = []
     const permits: Permits = new Permits({
-      send(question, { bits }) {
+      namespace: NAMESPACE,
+      trustsAnnotations: false,
+      send(question) {
         const service = serviceAskedFor(question) ?? ''
         // The issuer's receive buffer takes only the first ten requests of each later burst.
-        const isDropped = sent.push({ service, to: bits }) > 10 && clock.monotonicMs() > startMs
+        const isDropped = sent.push(service) > 10 && clock.monotonicMs() > startMs
         if (isDropped || service !== SHOP) return
         queueMicrotask(() => permits.take(permitAnswer(question, 3000, OURS.privateKey)))
       },
@@ -124,28 +165,20 @@ for (const [namespaces, addresses] of [
     })
     const forge = (shift: number) => {
       for (let at = 0; at < 300; at++) {
-        permits.follow(`t${at % namespaces}/s${at}`, `10.0.0.${1 + ((at + shift) % addresses)} ${'A'.repeat(43)}`)
+        permits.follow(`t${at % namespaces}/s${at}`, `forged ${shift}`)
       }
     }
+    permits.apply(createIssuerEvent(textOf(OURS)))
     forge(0)
-    permits.follow(SHOP, textOf(OURS))
+    permits.follow(SHOP, 'required')
     await new Promise(setImmediate)
     for (let second = 0; second < 6; second++) {
       forge(second)
-      for (const requests of Map.groupBy(sent.splice(0), ({ service }) => getTenant(service)).values()) {
+      for (const requests of Map.groupBy(sent.splice(0), (service) => getTenant(service)).values()) {
         assert.ok(requests.length <= MAX_REQUESTS_PER_NAMESPACE)
-        assert.ok(new Set(requests.map(({ to }) => to)).size <= MAX_ISSUERS_PER_NAMESPACE)
       }
       await clock.advance(1000)
       assert.equal(permits.has(SHOP), true)
     }
   })
 }
-
-test('Permits: stale annotations in its own namespace do not keep a Service from being asked for', async () => {
-  const { clock, scene, permits } = open()
-  for (let at = 0; at < 20; at++) permits.follow(`default/stale-${at}`, `10.0.1.${at} ${'A'.repeat(43)}`)
-  permits.follow('default/new', textOf(OTHER).replace('10.0.0.1', '10.0.2.1'))
-  await clock.advance(6000)
-  assert.ok(scene.questions.map(serviceAskedFor).includes('default/new'))
-})

@@ -3,21 +3,27 @@
  * Which Services of strict GlobalServices this node may announce now. The speaker asks the fleet controller once a second
  * (fleet/permit.ts), and a permit ends by the speaker's own clock. So a cluster stops although nobody can tell it to.
  *
- * The issuer is named by an annotation, which a tenant can forge where no admission policy prevents it. So each namespace has
- * a limit of requests and of issuers, and each issuer has its own socket.
+ * The issuer is named by a ConfigMap in our namespace. A tenant can set the annotation `permits`, but that only causes requests
+ * to our own fleet controller, and each namespace has a limit of them.
  */
 import { randomBytes } from 'node:crypto'
 import { type Issuer, NONCE_BYTES, PERMIT_PORT, parseIssuer, permitQuestion, permittedMs } from '../../fleet/permit.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import { getTenant, interleave, TenantQuota } from '../../lib/fair-share.ts'
-import { formatIp, type Ip } from '../../lib/ip.ts'
+import type { Ip } from '../../lib/ip.ts'
 import type { Log } from '../../lib/log.ts'
+import type { ObjectEvent } from '../../lib/object.ts'
+import { readIssuer } from '../daemon/permit-issuer.ts'
 import { PermitSockets } from './permit-sockets.ts'
 
 /** Sends a question to the fleet controller at `to`. Its answers go to `Permits.take`. */
 type Send = (question: Buffer, to: Ip) => void
 
 type PermitsOptions = Readonly<{
+  /** Our namespace. */
+  namespace: string
+  /** With --manifests, the annotation of each Service names its issuer: whoever writes the files writes our namespace too. */
+  trustsAnnotations: boolean
   send: Send
   /** Called once a second. Returns the number of sockets that are still open. */
   closeIdle?(): number
@@ -28,8 +34,7 @@ type PermitsOptions = Readonly<{
 }>
 
 type Permit = {
-  text: string
-  issuer: Issuer | null
+  annotation: string
   untilMs: number
   isValid: boolean
   /** When the last request was sent, and when the last one was sent that got a signed answer. */
@@ -43,8 +48,6 @@ const ASK_MS = 1000
 const PATIENCE_MS = 3000
 /** Per namespace and second. The fleet controller accepts fewer strict GlobalServices than this from one namespace. */
 export const MAX_REQUESTS_PER_NAMESPACE = 64
-/** Distinct addresses per namespace and second. A cluster has one issuer, and two while its leader changes. */
-export const MAX_ISSUERS_PER_NAMESPACE = 4
 /** A Service that got a signed answer within this time is asked for before the others. It outlasts a change of the leader. */
 const PRIORITY_MS = 60_000
 const NEVER_MS = Number.MIN_SAFE_INTEGER
@@ -55,9 +58,10 @@ export class Permits {
   readonly #permits = new Map<string, Permit>()
   /** By nonce. */
   readonly #open = new Map<string, Question>()
-  /** The requests since the last tick, and by namespace the addresses to which they went. */
+  /** The requests since the last tick. */
   readonly #requests = new TenantQuota(MAX_REQUESTS_PER_NAMESPACE)
-  readonly #issuers = new Map<string, Set<string>>()
+  /** From the ConfigMap; null if there is none. */
+  #issuer: Issuer | null = null
   #timer: Timer | null = null
   #listener: (service: string) => void = () => {}
 
@@ -75,14 +79,24 @@ export class Permits {
     this.#listener = listener
   }
 
-  /** `text` is the annotation that names the fleet controller; undefined: the Service needs no permit, or is gone. */
-  follow(service: string, text: string | undefined): void {
-    if (text === undefined) return void this.#permits.delete(service)
+  /** Takes an event about any object. Returns whether it is about the ConfigMap that names the issuer. */
+  apply(event: ObjectEvent): boolean {
+    const text = readIssuer(event, this.#options.namespace)
+    if (text === null) return false
+    // What the former leader of the fleet controllers has permitted stays valid. The next tick asks the new one.
+    this.#issuer = parseIssuer(text)
+    return true
+  }
+
+  /** `annotation` is the value of `fleet.metallb.io/permits`; undefined: the Service needs no permit, or is gone. */
+  follow(service: string, annotation: string | undefined): void {
+    if (annotation === undefined) return void this.#permits.delete(service)
     const known = this.#permits.get(service)
-    if (known?.text === text) return
-    // What the former leader of the fleet controllers has permitted stays valid.
-    const before = known ?? { untilMs: NEVER_MS, isValid: false, askedMs: NEVER_MS, answeredMs: NEVER_MS }
-    const permit = { ...before, text, issuer: parseIssuer(text) }
+    if (known) {
+      known.annotation = annotation
+      return
+    }
+    const permit = { annotation, untilMs: NEVER_MS, isValid: false, askedMs: NEVER_MS, answeredMs: NEVER_MS }
     this.#permits.set(service, permit)
     this.#ask(service, permit)
     this.#timer ??= this.#options.clock.after(ASK_MS, () => this.#tick())
@@ -113,7 +127,6 @@ export class Permits {
     const nowMs = bootMs()
     for (const [nonce, { sentMs }] of this.#open) if (nowMs - sentMs > PATIENCE_MS) this.#open.delete(nonce)
     this.#requests.reset()
-    this.#issuers.clear()
     for (const [service, permit] of this.#permits) this.#judge(service, permit)
     // Requests at the end of a burst are the first to be dropped, so those that the issuer is known to answer go first.
     const longestWaiting = [...this.#permits].toSorted(([, a], [, b]) => a.askedMs - b.askedMs)
@@ -125,20 +138,11 @@ export class Permits {
     }
   }
 
-  /** Charges one request to the namespace. Returns false if that exceeds one of its limits. */
-  #admit(namespace: string, { ip }: Issuer): boolean {
-    if (!this.#requests.allows(namespace)) return false
-    const address = formatIp(ip)
-    const issuers = this.#issuers.get(namespace) ?? new Set<string>()
-    if (!issuers.has(address) && issuers.size >= MAX_ISSUERS_PER_NAMESPACE) return false
-    this.#issuers.set(namespace, issuers.add(address))
-    this.#requests.charge(namespace)
-    return true
-  }
-
   #ask(service: string, permit: Permit): void {
-    const { issuer } = permit
-    if (!issuer || !this.#admit(getTenant(service), issuer)) return
+    if (!this.#requests.allows(getTenant(service))) return
+    const issuer = this.#options.trustsAnnotations ? parseIssuer(permit.annotation) : this.#issuer
+    if (!issuer) return
+    this.#requests.charge(getTenant(service))
     permit.askedMs = this.#options.bootMs()
     const nonce = randomBytes(NONCE_BYTES)
     const question = permitQuestion(service, nonce)

@@ -16,7 +16,7 @@ import type { ObjectEvent, ObjectSource } from '../../lib/object.ts'
 import type { ObjectRef, Problem } from '../../lib/problem.ts'
 import { supervise } from '../../lib/supervise.ts'
 import { EXCLUDE_LABEL_CODES } from '../../model/codes.ts'
-import { getPermitIssuer } from '../../model/fleet.ts'
+import { getPermitAnnotation } from '../../model/fleet.ts'
 import type { Model } from '../../model/model.ts'
 import { ignoresExcludeLabel } from '../../model/node.ts'
 import { list } from '../../model/wording.ts'
@@ -141,7 +141,7 @@ export class Speaker {
   async start(): Promise<void> {
     await this.#options.source.start({
       onEvents: (events) => {
-        for (const event of events) this.#inbox.push(event)
+        for (const event of events) if (!this.#options.permits?.apply(event)) this.#inbox.push(event)
         this.#loop.poke()
       },
       onProblems: (problems) => {
@@ -361,7 +361,7 @@ export class Speaker {
     const { membership, routing, finder } = this.#options
     const responder = membership?.claims ?? this.#options.responder
     const known = this.#catalog.get(key)
-    this.#options.permits?.follow(key, getPermitIssuer(known?.service))
+    this.#options.permits?.follow(key, getPermitAnnotation(known?.service))
     this.#footing.forget(key)
     if (!known) {
       responder.set(key, [])

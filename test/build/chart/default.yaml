@@ -770,6 +770,11 @@ rules:
       - bgpsessionstates/status
       - configurationstates/status
     verbs: [patch]
+  # Names the fleet controller that issues the permits of strict GlobalServices.
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [metallb-permit-issuer]
+    verbs: [list, watch]
   # Only the passwords of BGP peers and no other Secret, in case a node is compromised.
   - apiGroups: [""]
     resources: [secrets]
@@ -862,7 +867,7 @@ metadata:
     helm.sh/chart: metallb-0.1.0
 ---
 # Source: metallb/templates/service-annotations.yaml
-# Speakers and controllers act on the annotations that the fleet controller writes to Services, so tenants must not set them.
+# Speakers and controllers act on the address and the rank that the fleet controller writes to Services, so tenants must not set them.
 # Anybody may keep or remove them. Administrators and backup tools may set them, because they have the right that is checked here.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -891,7 +896,7 @@ spec:
     - name: sets-annotation
       expression: >-
         has(object.metadata.annotations) &&
-        ['fleet.metallb.io/address', 'fleet.metallb.io/rank', 'fleet.metallb.io/permits'].exists(key,
+        ['fleet.metallb.io/address', 'fleet.metallb.io/rank'].exists(key,
         key in object.metadata.annotations && (oldObject == null || !has(oldObject.metadata.annotations) ||
         !(key in oldObject.metadata.annotations) || oldObject.metadata.annotations[key] != object.metadata.annotations[key]))
   validations:
@@ -899,8 +904,8 @@ spec:
         authorizer.group('fleet.metallb.io').resource('globalservices').subresource('status')
         .namespace(request.namespace).check('patch').allowed()
       message: >-
-        only the fleet controller sets the annotations fleet.metallb.io/address, fleet.metallb.io/rank and
-        fleet.metallb.io/permits; remove them from the manifest of this Service
+        only the fleet controller sets the annotations fleet.metallb.io/address and fleet.metallb.io/rank;
+        remove them from the manifest of this Service
       reason: Forbidden
 ---
 # Source: metallb/templates/service-annotations.yaml

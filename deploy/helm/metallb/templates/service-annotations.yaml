@@ -1,7 +1,7 @@
 {{- include "metallb.defaults" . }}
 {{- if and .Values.rbac.create (semverCompare ">=1.30-0" .Capabilities.KubeVersion.Version) }}
 {{- $name := include "metallb.clusterObject" (list . "service-annotations") | replace ":" "-" }}
-# Speakers and controllers act on the annotations that the fleet controller writes to Services, so tenants must not set them.
+# Speakers and controllers act on the address and the rank that the fleet controller writes to Services, so tenants must not set them.
 # Anybody may keep or remove them. Administrators and backup tools may set them, because they have the right that is checked here.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -25,7 +25,7 @@ spec:
     - name: sets-annotation
       expression: >-
         has(object.metadata.annotations) &&
-        ['fleet.metallb.io/address', 'fleet.metallb.io/rank', 'fleet.metallb.io/permits'].exists(key,
+        ['fleet.metallb.io/address', 'fleet.metallb.io/rank'].exists(key,
         key in object.metadata.annotations && (oldObject == null || !has(oldObject.metadata.annotations) ||
         !(key in oldObject.metadata.annotations) || oldObject.metadata.annotations[key] != object.metadata.annotations[key]))
   validations:
@@ -33,8 +33,8 @@ spec:
         authorizer.group('fleet.metallb.io').resource('globalservices').subresource('status')
         .namespace(request.namespace).check('patch').allowed()
       message: >-
-        only the fleet controller sets the annotations fleet.metallb.io/address, fleet.metallb.io/rank and
-        fleet.metallb.io/permits; remove them from the manifest of this Service
+        only the fleet controller sets the annotations fleet.metallb.io/address and fleet.metallb.io/rank;
+        remove them from the manifest of this Service
       reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1

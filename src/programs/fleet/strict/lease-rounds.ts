@@ -52,8 +52,8 @@ export type LeaseRoundsOptions = Readonly<{
   /** Name of our own cluster. */
   self: string
   servers: Readonly<{ all: readonly LeaseServer[] }>
-  /** Whether this replica writes the Leases of the GlobalService `namespace/name`. All replicas read them. */
-  writes(service: string): boolean
+  /** Whether this replica writes the Leases. All replicas read them. */
+  writes(): boolean
   clock: Clock
   /** Milliseconds on a clock that also runs while the machine sleeps. */
   bootMs(): number
@@ -182,7 +182,7 @@ export class LeaseRounds {
   /** Returns the last known Lease of this API server, if this replica has to write it now. */
   #findDueVote(name: string): Vote | undefined {
     const { self, writes } = this.#options
-    if (!writes(this.#service)) return undefined
+    if (!writes()) return undefined
     const due = leasesToWrite(this.#poll(name), { self, wish: this.candidacy.wish, apiServers: this.#names.join(',') })
     return due.find((vote) => vote === this.#votes.get(name))
   }

@@ -25,7 +25,7 @@ const HANDOVER_MS = 45_000
 export const MAX_STRICT_PER_NAMESPACE = 50
 
 export class Strict {
-  /** The value of the annotation that leads speakers here. */
+  /** The address and key of this replica, as `IssuerPublisher` publishes them. */
   readonly issuer: string
   readonly #options: StrictOptions
   readonly #keys = generateKeyPairSync('ed25519')
@@ -54,7 +54,7 @@ export class Strict {
     const known = this.#services.get(key) ?? { rounds: new LeaseRounds(key, this.#options), dueMs: nowMs + SURE_MS }
     this.#services.set(key, known)
     this.#listen()
-    if (!writes(key)) known.dueMs = nowMs + (known.rounds.leftMs > 0 ? HANDOVER_MS : SURE_MS)
+    if (!writes()) known.dueMs = nowMs + (known.rounds.leftMs > 0 ? HANDOVER_MS : SURE_MS)
     const { view } = known.rounds
     const unasked = nowMs >= known.dueMs ? this.#unasked() : null
     return { ...view, problem: unasked ?? view.problem }
