@@ -7,7 +7,16 @@ const PURE_FOLDERS = ['src/model/', 'src/plan/', 'src/ipam/', 'src/advice/']
 /** All of a protocol but its shells. */
 const PURE_BUT_SHELLS = ['src/bfd/', 'src/bgp/', 'src/gossip/']
 const SHELL = /\/(?:session[^/]*|exchange|crypto)\.ts$/
-const PURE_FILES = ['codec.ts', 'fsm.ts', 'timing.ts', 'rib.ts', 'claims.ts', 'arp.ts', 'watch-peers.ts']
+const PURE_FILES = [
+  'codec.ts',
+  'fsm.ts',
+  'timing.ts',
+  'rib.ts',
+  'claims.ts',
+  'arp.ts',
+  'watch-peers.ts',
+  'speaker/lifecycle.ts',
+]
 /** Functions of their arguments; a hash or a checksum is one, a random number is not. */
 const PURE_MODULES = new Set(['node:assert/strict', 'node:crypto', 'node:util', 'node:zlib'])
 const IMPURE =

@@ -27,10 +27,11 @@ import { Configuration } from '../daemon/configuration.ts'
 import { ProblemLog } from '../daemon/problem-log.ts'
 import { Catalog, type CatalogOptions, type Known } from './catalog.ts'
 import type { Finder } from './connections/finder.ts'
-import { Decisions, PROTOCOLS, type Protocol } from './decisions.ts'
+import { Decisions, type Protocol } from './decisions.ts'
 import { DrainReport } from './drain-report.ts'
 import { Footing } from './footing.ts'
 import { type ConflictReadings, NO_CONFLICTS } from './layer2/conflicts.ts'
+import { advanceLifecycle, INITIAL_LIFECYCLE, type LifecycleEvent } from './lifecycle.ts'
 import type { Permits } from './permits.ts'
 import type { Planned, SpeakerObserver } from './planned.ts'
 import { Planner, type Plans } from './planner.ts'
@@ -97,17 +98,11 @@ export class Speaker {
   #worldStale = false
   /** The membership's view in `#world`. */
   #members: RingView | null = null
-  #confirmWanted = false
-  #pauses = 0
+  #lifecycle = INITIAL_LIFECYCLE
   /** Reads all objects again after the last long pause. */
   #rereading: Promise<void> = Promise.resolve()
-  /** The first objects were read. */
-  #hasStarted = false
   /** The log says that our Node is missing. */
   #isMissing = false
-  #hasJoined = false
-  /** Protocols by which this node has begun to announce. */
-  readonly #begun = new Set<Protocol>()
   readonly #configured = Promise.withResolvers<void>()
   readonly #observers: Partial<SpeakerObserver>[] = []
 
@@ -150,12 +145,12 @@ export class Speaker {
       },
     })
     await this.#loop.idle()
-    this.#hasStarted = true
+    this.#dispatch({ type: 'synced' })
     const { model } = this.#configuration
     if (model) this.#sayWhetherThere(model)
     const { membership } = this.#options
     await Promise.all([this.recall(), membership?.join()])
-    this.#hasJoined = true
+    this.#dispatch({ type: 'joined' })
     this.#membersChanged()
     await this.#loop.idle()
     await this.#options.finder?.written
@@ -186,13 +181,11 @@ export class Speaker {
       'this process, or its main thread, did not run for a while; it is silent until it knows what it owns'
     const { log, source, membership } = this.#options
     log.warn(message, { event: 'paused', details: { pausedMs } })
-    this.#confirmWanted = false
-    const pause = ++this.#pauses
+    this.#dispatch({ type: 'paused' })
+    const { pauseCount } = this.#lifecycle
     if (pausedMs >= BRIEF_MS) this.#rereading = source.refresh()
     await Promise.all([this.#rereading, membership?.resync(), nextTurn()])
-    if (pause !== this.#pauses) return
-    this.#confirmWanted = true
-    this.#planAgain(this.#catalog.keys())
+    this.#dispatch({ type: 'resynced', pauseCount })
   }
 
   #planAgain(services: Iterable<string>): void {
@@ -244,6 +237,7 @@ export class Speaker {
    */
   async stop(): Promise<void> {
     const { membership, routing, responder } = this.#options
+    this.#dispatch({ type: 'stop' })
     this.#loop.close()
     this.#delay.close()
     this.#options.permits?.close()
@@ -280,29 +274,28 @@ export class Speaker {
       this.#plan(key, this.#world)
       yield
     }
-    if (this.#hasJoined) this.#options.finder?.settled(this.#world)
+    if (this.#lifecycle.phase === 'running') this.#options.finder?.settled(this.#world)
     if (this.#options.finder?.isReady === false) return
-    if (this.#confirmWanted) {
-      this.#confirmWanted = false
-      this.#options.responder.confirm()
-    }
-    if (this.#hasJoined) this.#announces()
+    const { node, responder } = this.#options
+    const isConfigured = (protocol: Protocol) => this.#configuration.obstacle(node, [protocol]) === null
+    const configuredProtocols = this.#lifecycle.pendingProtocols.filter(isConfigured)
+    this.#dispatch({ type: 'planned', configuredProtocols, isResponderSuspended: responder.isSuspended })
     this.#options.routing?.settled()
     const news = this.#drainReport.news(this.#world)
     if (news !== null) for (const observer of this.#observers) observer.drained?.(news)
   }
 
-  /**
-   * Waits for a valid configuration of each protocol: speakers that had one before the error go on with it. Layer 2 also
-   * waits for the end of the silence after a pause.
-   */
-  #announces(): void {
-    const { membership, routing, responder, node } = this.#options
-    const open = PROTOCOLS.filter((one) => !this.#begun.has(one) && !(one === 'layer2' && responder.isSuspended))
-    const due = open.filter((one) => this.#configuration.obstacle(node, [one]) === null)
-    for (const protocol of due) this.#begun.add(protocol)
-    if (due.includes('bgp')) routing?.planned()
-    if (due.includes('layer2')) queueMicrotask(() => membership?.announces()) // the responder answers by then
+  /** Advances the lifecycle and runs the effects of the transition. */
+  #dispatch(event: LifecycleEvent): void {
+    const { membership, routing, responder } = this.#options
+    const { state, effects } = advanceLifecycle(this.#lifecycle, event)
+    this.#lifecycle = state
+    for (const effect of effects) {
+      if (effect === 'replanAll') this.#planAgain(this.#catalog.keys())
+      if (effect === 'resumeResponder') responder.confirm()
+      if (effect === 'startBgp') routing?.planned()
+      if (effect === 'startLayer2') queueMicrotask(() => membership?.announces()) // the responder answers by then
+    }
   }
 
   #reconfigure(): void {
@@ -320,7 +313,7 @@ export class Speaker {
   /** Logs once that our Node is missing, but not before the first objects were read. */
   #sayWhetherThere({ nodes }: Model): void {
     const { node, log } = this.#options
-    const isMissing = this.#hasStarted && !nodes.has(node)
+    const isMissing = this.#lifecycle.phase !== 'syncing' && !nodes.has(node)
     if (isMissing && !this.#isMissing) {
       const known = list([...nodes.keys()]) || 'none'
       log.warn(`there is no Node "${node}", so nothing is announced from here; Nodes are: ${known}`)
