@@ -16,6 +16,7 @@ const PURE_FILES = [
   'arp.ts',
   'watch-peers.ts',
   'speaker/lifecycle.ts',
+  'join-fsm.ts',
 ]
 /** Functions of their arguments; a hash or a checksum is one, a random number is not. */
 const PURE_MODULES = new Set(['node:assert/strict', 'node:crypto', 'node:util', 'node:zlib'])

@@ -15,6 +15,7 @@ import { VERSION } from '../../../lib/version.ts'
 import type { Discovery } from './discovery.ts'
 import type { DrainStep } from './drain-steps.ts'
 import { GateTally } from './gate-tally.ts'
+import { advanceJoin, hasJoined, hasNameConflict, INITIAL_JOIN_STATE, type JoinEvent } from './join-fsm.ts'
 import { type Bearer, NodeName } from './node-name.ts'
 import { RingLog } from './ring-log.ts'
 import { decodeMetadata, encodeMetadata, type Metadata } from './ring-metadata.ts'
@@ -75,11 +76,8 @@ export class Ring {
   readonly #roster = new Roster()
   /** The same as a list, and the view, until the next change. */
   #known: { others?: readonly MemberView[]; view?: RingView } = {}
-  #joined = false
-  #leaving = false
+  #state = INITIAL_JOIN_STATE
   #changed = false
-  /** Another machine has our name. */
-  #isAway = false
   #isHandingOver = false
   #return: Timer | undefined
   /** Resolves when the others have heard of this speaker. */
@@ -130,6 +128,13 @@ export class Ring {
     this.#listeners.push(listener)
   }
 
+  /** Advances the join state machine and returns the effect that the caller must run, if any. */
+  #dispatch(event: JoinEvent) {
+    const { state, effect } = advanceJoin(this.#state, event)
+    this.#state = state
+    return effect
+  }
+
   #listenTo(gossip: Gossip): Gossip {
     for (const name of this.#others.keys()) this.#roster.delete(name)
     this.#others.clear()
@@ -138,10 +143,10 @@ export class Ring {
       onChange: (member) => this.#heard(member),
       onAccused: (from) => this.#accused(from),
       onUnreadable: () => {
-        if (this.#joined && this.#search.mayAnswerUnreadable()) this.seek()
+        if (hasJoined(this.#state) && this.#search.mayAnswerUnreadable()) this.seek()
       },
       onNamesake: (namesake) => {
-        if (!this.#leaving) this.#name.told(namesake)
+        if (!this.#state.isLeaving) this.#name.told(namesake)
       },
       onDetour: (member) => {
         this.#said.detour(member)
@@ -157,7 +162,7 @@ export class Ring {
   /** Searches for the others. Resolves when it has found them, or soon. Goes on for those that did not answer. */
   async join(): Promise<void> {
     await this.#enter()
-    this.#joined = true
+    this.#dispatch({ type: 'joinCompleted' })
     this.#said.joined(this.others().map(({ name }) => name))
     this.#tell()
   }
@@ -165,14 +170,12 @@ export class Ring {
   /** Searches for the others. While another machine has our name, stays out of the ring and does not resolve. */
   async #enter(): Promise<void> {
     do {
-      await within(
-        this.#options.clock,
-        JOIN_MS,
-        this.#search.run().then(() => this.#appear()),
-      )
-      this.#isAway = await this.#name.isTaken()
-      if (this.#isAway && !this.#leaving) await this.#stayAway()
-    } while (this.#isAway && !this.#leaving)
+      const search = this.#search.run().then(() => this.#appear())
+      await within(this.#options.clock, JOIN_MS, search)
+      const isNameTaken = await this.#name.isTaken()
+      if (this.#dispatch({ type: 'attemptEnded', isNameTaken }) !== 'retry') return
+      await this.#stayAway()
+    } while (!this.#state.isLeaving)
   }
 
   /**
@@ -185,7 +188,7 @@ export class Ring {
     const mustWait = () =>
       (predecessor && !decodeMetadata(predecessor)?.watchPort) ||
       this.others().some(({ meta }) => !decodeMetadata(meta))
-    if (this.#gossip.isHidden && !this.#leaving && (this.#own.announces || !mustWait())) {
+    if (this.#gossip.isHidden && !this.#state.isLeaving && (this.#own.announces || !mustWait())) {
       this.#gossip.appear()
       // The search finds those that were hidden, too, when we asked them.
       this.#appearing = Promise.all([this.#gossip.resync(), this.#search.run()])
@@ -195,8 +198,7 @@ export class Ring {
 
   /** Leaves the ring if another machine turns out to have our name after we have joined. */
   async #yield(): Promise<void> {
-    if (!this.#joined || this.#isAway) return
-    this.#isAway = true
+    if (this.#dispatch({ type: 'conflictDetected' }) !== 'withdraw') return
     const { announces } = this.#own
     this.say({ announces: false })
     this.#tell()
@@ -230,7 +232,7 @@ export class Ring {
 
   /** Searches now for speakers that are not in the ring: something that may have kept them away has changed. */
   seek(): void {
-    if (this.#joined && !this.#leaving && !this.#isAway) supervise('looking for speakers', this.#search.run())
+    if (this.#state.phase === 'joined' && !this.#state.isLeaving) supervise('looking for speakers', this.#search.run())
   }
 
   /** Tells the others what has changed about this node. */
@@ -253,12 +255,13 @@ export class Ring {
 
   /** Why this speaker stays out of the ring; null if it does not. */
   get absence(): string | null {
-    return this.#isAway ? `stays out of the ring: another machine is node "${this.#options.node}" as well` : null
+    if (!hasNameConflict(this.#state)) return null
+    return `stays out of the ring: another machine is node "${this.#options.node}" as well`
   }
 
   /** Null while nothing is known; then nothing must be planned. */
   view(): RingView | null {
-    return this.#joined ? (this.#known.view ??= this.#newView()) : null
+    return hasJoined(this.#state) ? (this.#known.view ??= this.#newView()) : null
   }
 
   #newView(): RingView {
@@ -267,7 +270,7 @@ export class Ring {
     const begins = metadata?.announces === false
     const drained = metadata?.drained === true && !this.#isHandingOver
     const self = { name: this.#options.node, metadata: metadata && { ...metadata, announces: true, drained }, begins }
-    if (this.#isAway) this.#roster.delete(self.name)
+    if (hasNameConflict(this.#state)) this.#roster.delete(self.name)
     else this.#roster.set(self)
     return this.#roster.view(this.gates)
   }
@@ -289,7 +292,7 @@ export class Ring {
 
   /** Addresses at which speakers should be, and none of the ring is. */
   absent(): readonly string[] {
-    return this.#joined && !this.#isAway ? this.#search.absent() : []
+    return this.#state.phase === 'joined' ? this.#search.absent() : []
   }
 
   /** Whether the missing speakers seem to have another key. */
@@ -317,18 +320,18 @@ export class Ring {
 
   /** Asks a member after a pause what happened meanwhile, so that our protest is out before this node answers again. */
   async resync(): Promise<void> {
-    if (!this.#joined || this.isAlone) return
+    if (!hasJoined(this.#state) || this.isAlone) return
     const heard = await within(this.#options.clock, RESYNC_MS, this.#gossip.resync())
     if (heard !== true) this.#options.log.warn('no other speaker answers; going on with the members known before', {})
   }
 
   /** Lets others take over this number of Services while we still answer. Resolves when they had time for it. */
   async leave(services: number): Promise<void> {
-    this.#leaving = true
+    this.#dispatch({ type: 'leave' })
     this.#search.stop()
     const view = this.view()
     this.#watch.close()
-    if (this.#isAway) return // others would take it for the leave of the machine with our name
+    if (hasNameConflict(this.#state)) return // others would take it for the leave of the machine with our name
     await this.#gossip.leave(LEAVE_MS)
     if (!view || view.speakers.size < 2) return
     const forAllMs = Math.min(HANDOVER_MS + services * HANDOVER_MS_PER_SERVICE, LONGEST_HANDOVER_MS)
@@ -336,7 +339,7 @@ export class Ring {
   }
 
   close(): void {
-    this.#leaving = true
+    this.#dispatch({ type: 'leave' })
     this.#return?.cancel()
     this.#search.stop()
     this.#watch.close()
@@ -346,7 +349,7 @@ export class Ring {
   /** A member declared us dead. Our protest is out, but clients still believe what it has announced meanwhile. */
   #accused(from: string): void {
     this.#said.accused(from)
-    if (!this.#leaving) this.#options.onRefuted()
+    if (!this.#state.isLeaving) this.#options.onRefuted()
   }
 
   /** Takes news of a member from gossip. */
@@ -361,7 +364,7 @@ export class Ring {
     if (oldest !== undefined) this.#dead.delete(oldest)
     // The member was cut off, and declared us dead as well. A speaker that starts again has announced nothing.
     const isBack = state === 'alive' && this.#dead.delete(name) && decodeMetadata(meta)?.announces !== false
-    if (isBack) this.#options.clock.after(REUNITED_MS, () => this.#leaving || this.#options.onRefuted())
+    if (isBack) this.#options.clock.after(REUNITED_MS, () => this.#state.isLeaving || this.#options.onRefuted())
   }
 
   #note(member: MemberView): void {
@@ -380,15 +383,16 @@ export class Ring {
     this.#changed = true
     queueMicrotask(() => {
       this.#changed = false
-      if (this.#leaving) return
-      if (!this.#isAway && (this.#own.announces || !this.isAlone)) supervise('joining the ring', this.#appear())
+      if (this.#state.isLeaving) return
+      if (!hasNameConflict(this.#state) && (this.#own.announces || !this.isAlone))
+        supervise('joining the ring', this.#appear())
       this.#updateWatch()
       for (const listener of this.#listeners) listener()
     })
   }
 
   #updateWatch(): void {
-    if (this.#isAway) this.#watch.watches?.set([])
+    if (hasNameConflict(this.#state)) this.#watch.watches?.set([])
     else this.#watch.update()
   }
 }
