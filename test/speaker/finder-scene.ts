@@ -6,6 +6,7 @@ import { createLog } from '../../src/lib/log.ts'
 import type { Link } from '../../src/lib/net.ts'
 import type { KubeObject } from '../../src/lib/object.ts'
 import { Finder, type FinderOptions } from '../../src/programs/speaker/connections/finder.ts'
+import { createForwardingHooks } from '../../src/programs/speaker/connections/forwarding-hooks.ts'
 import { Speaker } from '../../src/programs/speaker/speaker.ts'
 import { l2, NAMESPACE, node, pool } from '../model/objects.ts'
 import { MemoryObjects } from '../sim/memory-objects.ts'
@@ -70,6 +71,6 @@ export function finderScene(nodes: number, rules: FinderOptions['rules'], clock:
     ignoreExcludeLabel: false,
     drainOnCordon: false,
   }
-  const speaker = new Speaker({ ...settings, source: objects.open(), responder, log, finder })
+  const speaker = new Speaker({ ...settings, source: objects.open(), responder, log, ...createForwardingHooks(finder) })
   return { objects, links, strictLinks, finder, speaker }
 }

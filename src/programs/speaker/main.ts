@@ -13,6 +13,7 @@ import { whenUsable } from '../daemon/usable-files.ts'
 import type { SpeakerFlags } from '../flags/daemon-flags.ts'
 import type { Orders } from '../listeners/orders.ts'
 import type { Reported, SpeakerEnvironment } from './cluster.ts'
+import { createForwardingHooks } from './connections/forwarding-hooks.ts'
 import { openConnections } from './connections/open-connections.ts'
 import { speakerDocuments } from './documents.ts'
 import { Conflicts } from './layer2/conflicts.ts'
@@ -168,7 +169,7 @@ async function openParts(flags: SpeakerFlags, environment: Configured, log: Log)
     membership,
     routing,
     conflicts,
-    finder: connections?.finder,
+    ...(connections && createForwardingHooks(connections.finder)),
     permits: openPermits({ namespace, trustsAnnotations: environment.api === null, clock, bootMs, log }),
     recall,
     log,

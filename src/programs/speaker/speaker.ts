@@ -26,13 +26,13 @@ import type { World } from '../../plan/world.ts'
 import { Configuration } from '../daemon/configuration.ts'
 import { ProblemLog } from '../daemon/problem-log.ts'
 import { Catalog, type CatalogOptions, type Known } from './catalog.ts'
-import type { Finder } from './connections/finder.ts'
 import { Decisions, type Protocol } from './decisions.ts'
 import { DrainReport } from './drain-report.ts'
 import { Footing } from './footing.ts'
 import { type ConflictReadings, NO_CONFLICTS } from './layer2/conflicts.ts'
 import { advanceLifecycle, INITIAL_LIFECYCLE, type LifecycleEvent } from './lifecycle.ts'
 import type { Permits } from './permits.ts'
+import type { PlanHooks } from './plan-hooks.ts'
 import type { Planned, SpeakerObserver } from './planned.ts'
 import { Planner, type Plans } from './planner.ts'
 import { ReadinessDelay } from './readiness-delay.ts'
@@ -66,11 +66,10 @@ export type SpeakerOptions = Readonly<{
   routing?: Routing
   /** Without it no Service of a strict GlobalService is announced. */
   permits?: Permits
-  /** Without it no connections are kept. */
-  finder?: Finder | undefined
   /** Other stations that claim addresses announced here. */
   conflicts?: ConflictReadings & Pick<SpeakerObserver, 'planned'>
 }> &
+  Partial<PlanHooks> &
   CatalogOptions
 
 /**
@@ -120,7 +119,7 @@ export class Speaker {
     responder.onSuspended((pausedMs) => supervise('planning after a pause', this.#replan(pausedMs)))
     membership?.onChange(() => this.#membersChanged())
     options.permits?.onChange((key) => this.#planAgain([key]))
-    options.finder?.onChange(() => this.#planAgain(this.#catalog.keys()))
+    options.planObserver?.onReplanNeeded(() => this.#planAgain(this.#catalog.keys()))
     routing?.onChange(() => {
       this.#worldStale = true
       this.#loop.poke()
@@ -153,7 +152,7 @@ export class Speaker {
     this.#dispatch({ type: 'joined' })
     this.#membersChanged()
     await this.#loop.idle()
-    await this.#options.finder?.written
+    await this.#options.readinessGate?.waitUntilOpen()
     await this.#loop.idle()
     await membership?.claimed()
   }
@@ -274,8 +273,8 @@ export class Speaker {
       this.#plan(key, this.#world)
       yield
     }
-    if (this.#lifecycle.phase === 'running') this.#options.finder?.settled(this.#world)
-    if (this.#options.finder?.isReady === false) return
+    if (this.#lifecycle.phase === 'running') this.#options.planObserver?.onAllPlanned(this.#world)
+    if (this.#options.readinessGate?.isOpen() === false) return
     const { node, responder } = this.#options
     const isConfigured = (protocol: Protocol) => this.#configuration.obstacle(node, [protocol]) === null
     const configuredProtocols = this.#lifecycle.pendingProtocols.filter(isConfigured)
@@ -351,7 +350,7 @@ export class Speaker {
   }
 
   #plan(key: string, world: World): void {
-    const { membership, routing, finder } = this.#options
+    const { membership, routing, planObserver, readinessGate } = this.#options
     const responder = membership?.claims ?? this.#options.responder
     const known = this.#catalog.get(key)
     this.#options.permits?.follow(key, getPermitAnnotation(known?.service))
@@ -360,15 +359,15 @@ export class Speaker {
       responder.set(key, [])
       routing?.set(key, [])
       this.#planner.forget(key)
-      finder?.forget(key)
+      planObserver?.onServiceDeleted(key)
       for (const decisions of Object.values(this.#decisions)) decisions.gone(key)
       this.#tell({ key, uid: '', l2: null, bgp: null, gate: null })
       return
     }
     const site = this.#footing.siteOf(key, world)
     const { l2, bgp } = this.#planner.plan(known, site)
-    finder?.planned(known, { l2, bgp }, site)
-    if (finder?.isReady === false) return
+    planObserver?.onServicePlanned(known, { l2, bgp }, site)
+    if (readinessGate?.isOpen() === false) return
     responder.set(key, l2.announce ? l2.claims : [])
     routing?.set(key, bgp?.announce ? bgp.routes : [])
     // The sessions get all routes; the log and the observers leave out peers that cannot have a session.

@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The two hooks by which an optional data plane, such as connection forwarding, takes part in planning. */
+import type { Site, World } from '../../plan/world.ts'
+import type { Known } from './catalog.ts'
+import type { Plans } from './planner.ts'
+
+/** Receives each plan before it is announced, even while the readiness gate is closed. */
+export interface PlanObserver {
+  /** Receives the plans of one Service. Dependencies recorded in `context` cause replanning on membership changes. */
+  onServicePlanned(service: Known, plans: Plans, context: Omit<Site, 'node'>): void
+  /** Reports that the Service with the key `namespace/name` was deleted, or is no longer handled by this speaker. */
+  onServiceDeleted(key: string): void
+  /** Reports that every Service is planned. It is not called before the speaker has joined the memberlist. */
+  onAllPlanned(cluster: World): void
+  /** Registers a listener that replans all Services. The observer calls it when its own inputs have changed. */
+  onReplanNeeded(listener: () => void): void
+}
+
+/** Keeps the speaker from announcing at startup. Its owner must request a replan when it opens. */
+export interface ReadinessGate {
+  isOpen(): boolean
+  /** Resolves when the gate is open. Resolves immediately before the first `onAllPlanned`, so startup cannot hang. */
+  waitUntilOpen(): Promise<void>
+}
+
+export type PlanHooks = Readonly<{ planObserver: PlanObserver; readinessGate: ReadinessGate }>
