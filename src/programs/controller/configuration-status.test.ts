@@ -6,8 +6,8 @@ import { systemClock } from '../../lib/clock.ts'
 import { createLog } from '../../lib/log.ts'
 import type { Problem } from '../../lib/problem.ts'
 import { Writer } from '../daemon/writer.ts'
+import { reportConfiguration } from './configuration-status.ts'
 import { Statuses } from './statuses.ts'
-import { reportConfiguration } from './term.ts'
 
 const A = { kind: 'IPAddressPool', namespace: 'metallb-system', name: 'a' }
 const NOBODY = { kind: '', namespace: '', name: '' }

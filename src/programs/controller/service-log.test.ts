@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../test/sim/clock.ts'
 import { createLog } from '../../lib/log.ts'
-import { MOST_WARNINGS, ServiceLog } from './term.ts'
+import { MOST_WARNINGS, ServiceLog } from './service-log.ts'
 
 test('the log has the first warnings of each minute, and one line for all others', async () => {
   const lines: string[] = []

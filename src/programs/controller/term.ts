@@ -12,27 +12,26 @@ import { ALLOCATED_FROM_POOL, type Verdict } from '../../ipam/converge.ts'
 import type { PoolCounters } from '../../ipam/ledger.ts'
 import { type ServiceEvent, warning } from '../../ipam/review.ts'
 import type { TakenAddresses } from '../../ipam/taken.ts'
-import type { Clock } from '../../lib/clock.ts'
 import type { Family, Ip } from '../../lib/ip.ts'
-import type { Log } from '../../lib/log.ts'
 import type { LogFields } from '../../lib/log-fields.ts'
-import { type KubeObject, refOf, type StatusWrite, type WriteOutcome } from '../../lib/object.ts'
+import { type KubeObject, refOf } from '../../lib/object.ts'
 import type { ObjectRef, Problem } from '../../lib/problem.ts'
 import type { Model } from '../../model/model.ts'
 import type { Service } from '../../model/service.ts'
 import { isIntended } from '../../plan/unannounced.ts'
-import { nextConfigurationState } from '../daemon/configuration-state.ts'
-import { summaryOf } from '../daemon/problem-log.ts'
 import { Writer } from '../daemon/writer.ts'
 import type { Allocations } from './allocations.ts'
+import { reportConfiguration } from './configuration-status.ts'
 import type { ControllerOptions } from './controller.ts'
 import { HalfApplied } from './half-applied.ts'
 import { HeldBackEvents } from './held-back-events.ts'
-import { type Condition, desiredOf, differs, type Holding, holdingOf, writeOf, written } from './holding.ts'
+import { type Condition, desiredOf, type Holding, holdingOf } from './holding.ts'
 import { Orphans } from './orphans.ts'
-import { type PacedStatus, PacedStatuses, type PacedStatusesOptions, poolStatuses } from './paced-statuses.ts'
+import { type PacedStatus, PacedStatuses, poolStatuses } from './paced-statuses.ts'
 import { PromiseWriter } from './promise-writer.ts'
 import { Rivals } from './rivals.ts'
+import { ServiceLog } from './service-log.ts'
+import { ServiceStatusWriter } from './service-status-writer.ts'
 import type { ForeignEntry, ServiceChange, ServiceEntry, Services } from './services.ts'
 import type { Statuses } from './statuses.ts'
 import type { PromiseChange, StoredPromises } from './stored-promises.ts'
@@ -55,19 +54,14 @@ export type TermOptions = Pick<
     poke(): void
   }>
 
-/** Most warnings in one period: thousands of Services may have the same trouble, and each has an event of its own. */
-export const MOST_WARNINGS = 100
-const PERIOD_MS = 60_000
-
 /** The event of a Service that may not keep its addresses. */
 const CLEARED = 'ClearAssignment'
-
-type Sent = Readonly<{ key: string; base: KubeObject; desired: Holding; write: StatusWrite }>
 
 export class Term {
   readonly #options: TermOptions
   readonly #allocator: Allocator<ServiceEntry>
   readonly #writer: Writer
+  readonly #statusWriter: ServiceStatusWriter
   readonly #promises: PromiseWriter
   readonly #pacedStatuses: PacedStatuses
   readonly #heldBack: HeldBackEvents
@@ -93,6 +87,14 @@ export class Term {
     this.#orphans = installation ? new Orphans({ ledger, installation, clock, log, release }) : null
     this.#halfApplied = installation ? new HalfApplied({ ledger, clock, release: (key) => this.touch(key) }) : null
     this.#writer = new Writer(sink, log, clock)
+    this.#statusWriter = new ServiceStatusWriter({
+      services,
+      writer: this.#writer,
+      clock,
+      isClosed: () => this.#ended,
+      requeue: (key) => this.touch(key),
+      onWritten: (key) => this.#promises.onServiceWritten(key),
+    })
     const common = { statuses, writer: this.#writer, clock, namespace }
     const wanted = () => [...poolStatuses(ledger, statuses), ...options.peerStatuses()]
     this.#pacedStatuses = new PacedStatuses({ ...common, wanted })
@@ -240,7 +242,7 @@ export class Term {
   #settle({ applicant: entry, service, verdict, news, isFirst }: Decision<ServiceEntry>): void {
     this.#options.allocations.onVerdict(service, verdict, this.#allocator.ledger)
     if (!verdict.lease) entry.announced = null
-    const isNews = this.#carryOut(entry, desiredOf(verdict, entry.announced ?? entry.held.announced))
+    const isNews = this.#statusWriter.sync(entry, desiredOf(verdict, entry.announced ?? entry.held.announced))
     // A Service whose status already matches this verdict got its events from the previous leader, which has another log.
     const isTold = isFirst && !isNews
     const lost = lostBy(service, verdict)
@@ -269,55 +271,11 @@ export class Term {
     this.#log.say(event, service.key, more)
   }
 
-  /** Writes if the status in the API, or the pending write, differs. Returns whether the decision is new. */
-  #carryOut(entry: ServiceEntry, desired: Holding): boolean {
-    const isNews = differs(entry.writing ?? entry.held, desired)
-    const isStale = entry.writing !== null && versionOf(entry.base) !== versionOf(entry.object)
-    if (isNews || (isStale && differs(entry.held, desired))) this.#write(entry, desired)
-    else if (entry.base === null) entry.writing = null
-    return isNews
-  }
-
   /** Writes only why this Service is left to another program. */
   #leave(key: string, condition: Condition): void {
     const entry = this.#options.services.get(key)
-    if (entry) this.#write(entry, { ips: entry.held.ips, pool: null, condition, announced: null, isTheirs: true })
-  }
-
-  #write(entry: ServiceEntry, desired: Holding): void {
-    const { key } = entry.service
-    const base = entry.object
-    if (entry.writing !== desired) entry.before = entry.writing
-    entry.writing = desired
-    entry.base = base
-    const write = writeOf(base, desired, new Date(this.#options.clock.wallMs()).toISOString())
-    const released = [...entry.held.ips, ...(entry.before?.ips ?? [])].filter((ip) => !desired.ips.includes(ip))
-    const acquired = desired.ips.filter((ip) => !entry.held.ips.includes(ip))
-    this.#writer.status(write, (outcome) => this.#wrote({ key, base, desired, write }, outcome), { released, acquired })
-  }
-
-  #wrote({ key, base, desired, write }: Sent, outcome: WriteOutcome): void {
-    const entry = this.#options.services.get(key)
-    if (!entry || this.#ended) return
-    const isLatest = entry.writing === desired
-    if (outcome.type === 'outdated') {
-      // The newer object triggers a decision. If it is already here, its decision relied on this write: decide again.
-      if (isLatest && entry.base === base) entry.base = null
-      if (entry.object === base) return
-      return this.touch(key)
-    }
-    if (outcome.type === 'gone') return
-    // An object that has arrived since is newer than this write if it has a version; one from files may not be.
-    if (entry.object === base || versionOf(base) === undefined) {
-      entry.object = written(entry.object, write, outcome.resourceVersion)
-      if (isLatest) entry.held = desired
-      this.#promises.onServiceWritten(key)
-    }
-    if (isLatest) {
-      entry.writing = null
-      entry.before = null
-      entry.isWritten = desired.isTheirs !== true
-    } else if (entry.writing && versionOf(entry.base) !== versionOf(entry.object)) this.#write(entry, entry.writing)
+    if (!entry) return
+    this.#statusWriter.write(entry, { ips: entry.held.ips, pool: null, condition, announced: null, isTheirs: true })
   }
 }
 
@@ -327,62 +285,7 @@ function lostBy({ ingress, annotations }: Service, { lease }: Verdict): Pick<Hol
   return { ips, pool: annotations[ALLOCATED_FROM_POOL] ?? null }
 }
 
-function versionOf(object: KubeObject | null): string | undefined {
-  return object?.metadata.resourceVersion
-}
-
-/**
- * Makes the ConfigurationState `controller` say these problems, of which there are no others (metallb-crds:
- * ConfigurationState). An unchanged status is not written again.
- */
-export function reportConfiguration(
-  problems: readonly Problem[],
-  { statuses, writer, clock, namespace }: Omit<PacedStatusesOptions, 'wanted'>,
-): void {
-  const object = { kind: 'ConfigurationState', namespace, name: 'controller' }
-  const said = statuses.get(object.kind, object.name) ?? null
-  const summary = summaryOf(problems)
-  const status = nextConfigurationState({ type: 'poolReconcilerValid', summary, said, wallMs: clock.wallMs() })
-  if (!status) return
-  statuses.set(object.kind, object.name, status)
-  writer.status({ object, status, annotations: {} })
-}
-
 /** What a Service holds after a verdict, and the code of its refusal, as fields of a log line. */
 function fieldsOfVerdict({ lease, refusal }: Pick<Verdict, 'lease' | 'refusal'>): LogFields {
   return { ...(lease && { ips: lease.ips, pool: lease.pool }), ...(refusal && { code: refusal.code }) }
-}
-
-/** Writes the events of Services to the leader's log: normal ones as information, warnings up to a limit. */
-export class ServiceLog {
-  readonly #log: Log
-  readonly #clock: Clock
-  #sinceMs = Number.NEGATIVE_INFINITY
-  #warnings = 0
-
-  constructor(log: Log, clock: Clock) {
-    this.#log = log
-    this.#clock = clock
-  }
-
-  /** `service` is namespace/name; `more` are fields of the line besides. */
-  say({ type, reason, message }: ServiceEvent, service: string, more: LogFields = {}): void {
-    const about = { event: reason, service, ...more }
-    if (type === 'Normal') return this.#log.info(message, about)
-    const nowMs = this.#clock.monotonicMs()
-    if (nowMs - this.#sinceMs >= PERIOD_MS) {
-      this.#sinceMs = nowMs
-      this.#warnings = 0
-    }
-    this.#warnings++
-    if (this.#warnings <= MOST_WARNINGS) this.#log.warn(message, about)
-    else if (this.#warnings === MOST_WARNINGS + 1)
-      this.#log.warn('more Services have warnings, which only their events and conditions say for the next minute')
-  }
-
-  /** The Service was deleted, or asks for something else, and no longer has these addresses. */
-  released(service: string, { ips, pool }: Pick<Holding, 'ips' | 'pool'>): void {
-    if (ips.length > 0)
-      this.#log.info(`Released IP ${JSON.stringify(ips)}`, { event: 'IPReleased', service, ips, pool })
-  }
 }
