@@ -6,7 +6,7 @@ import { type Gossip, openGossip } from '../../../gossip/session.ts'
 import type { Responder } from '../../../l2/responder.ts'
 import { localLinks, type NamePattern } from '../../../l2/scan.ts'
 import type { BfdReflex } from '../../../lib/bfd-reflex.ts'
-import { type Clock, systemClock, type Timer } from '../../../lib/clock.ts'
+import { type Clock, systemClock } from '../../../lib/clock.ts'
 import { Fault } from '../../../lib/fault.ts'
 import { formatIp, parseIp } from '../../../lib/ip.ts'
 import type { Log } from '../../../lib/log.ts'
@@ -15,6 +15,7 @@ import type { EventWrite } from '../../../lib/object.ts'
 import type { Network } from '../../../lib/sockets.ts'
 import { supervise } from '../../../lib/supervise.ts'
 import { unguessable } from '../../../lib/unguessable.ts'
+import type { Model } from '../../../model/model.ts'
 import { isDrained, type Node } from '../../../model/node.ts'
 import { openAnswerPort } from '../../../os/answer-port.ts'
 import { openBfdReflex } from '../../../os/bfd-reflex.ts'
@@ -25,7 +26,8 @@ import { UnusableInterfaceTracker } from '../layer2/unusable-interfaces.ts'
 import type { Discovery, DiscoveryPlace } from './discovery.ts'
 import { DrainSteps } from './drain-steps.ts'
 import { type Failback, type FailbackTime, openFailback } from './failback.ts'
-import { HealthGates, type HealthGatesOptions } from './health-gates.ts'
+import { createHealthChecks } from './health-check-setup.ts'
+import type { HealthGatesOptions } from './health-gates.ts'
 import { LinkMonitor } from './link-monitor.ts'
 import { Lookout, type LookoutOptions } from './lookout.ts'
 import type { Membership } from './membership.ts'
@@ -35,6 +37,7 @@ import { type RingConfig, ringSettings } from './ring-config.ts'
 import { decodeMetadata } from './ring-metadata.ts'
 import type { WatchHooks } from './ring-watch.ts'
 import { TakeoverDetector } from './takeover-detector.ts'
+import { startWatchdog } from './watchdog.ts'
 
 export type MembershipOptions = Readonly<{
   config: RingConfig
@@ -91,13 +94,9 @@ export type OpenMembership = Membership &
     onFindings(listener: (findings: readonly Finding[]) => void): void
   }>
 
-const BEAT_MS = 500
-/** Long work is cut into slices of 20 ms: a healthy process stays far below this, even with a tenth of a CPU. */
-const STANDSTILL_MS = 2500
-
 /** Binds the sockets of the ring and of the watch. Throws a Fault if those of the ring cannot be bound. */
 export async function openMembership(options: MembershipOptions): Promise<OpenMembership> {
-  const { config, node, responder, links, mute, excludeInterfaces, probesAnyPort, drainOnCordon, log } = options
+  const { config, node, responder, probesAnyPort, drainOnCordon, log } = options
   const surroundings = options.surroundings ?? thisMachine()
   const { clock, openProbe } = surroundings
   let nodes: ReadonlyMap<string, Node> = new Map()
@@ -113,76 +112,19 @@ export async function openMembership(options: MembershipOptions): Promise<OpenMe
   const { ring, gossip } = await openRing(options, { ...surroundings, ...late, ...hooks, reflex })
   const failback = openFailback(ring, { node, clock, failback: options.failback ?? 0 })
   // It subscribes to the links first, so that failure detection is suspended before anything else reacts to an outage.
-  const linkMonitor: LinkMonitor = new LinkMonitor({
-    ...options,
-    bind: config.bind,
-    ring,
-    gossip,
-    clock,
-    onCarrierReturn(outageMs) {
-      if (outageMs > pauseLimitMs(config)) failback?.returnAfterOutage()
-    },
-    // Peers may have announced addresses that this node never gave up on another link.
-    onRejoined: () => responder.announceAgain(),
-  })
-  const takeovers = new TakeoverDetector((ip) => responder.has(ip))
-  responder.onConflict(({ ip, mac }) => {
-    if (!linkMonitor.isDetectionSuspended || !ring.hasMac(mac)) return
-    if (takeovers.recordConflict(ip, clock.monotonicMs())) linkMonitor.reportTakeover()
-  })
+  const linkMonitor: LinkMonitor = createLinkMonitor(options, { ring, gossip, clock, failback })
   ring.say({ spreads: options.spreads ?? false, prefersReady: options.prefersReady ?? true })
   log.info('the ring of speakers is set up', { event: 'ringSettings', details: ringSettings(config) })
-  const localOnes = () => localLinks(links.list(), excludeInterfaces)
-  const lookout = new Lookout({
-    responder,
-    unreached: () => ring.unreached(),
-    mayBeNode: (ip, mac) => mayBeNode(ring, ip, mac),
-    links: () => localOnes().values(),
-    selectSource: options.probeSources.select,
-    openPort: surroundings.openAnswerPort,
-    clock,
-    log,
+  const lookout = createSplitBrainGuard(options, ring, surroundings)
+  const watchdog = startWatchdog(ring, clock, (timeoutMs) => {
+    responder.beat(timeoutMs)
+    reflex?.beat(timeoutMs)
   })
-  let beating: Timer | undefined
-  // Tells the threads that answer and watch for this program that JavaScript still runs. If it hangs, they fall silent,
-  // too, and other nodes take over. A member that joins can do so from then on.
-  const beat = (): void => {
-    beating?.cancel()
-    const withinMs = ring.isAlone ? 0 : STANDSTILL_MS
-    responder.beat(withinMs)
-    reflex?.beat(withinMs)
-    beating = clock.after(BEAT_MS, beat)
-  }
-  beat()
-  ring.onChange(() => {
-    beat()
-    lookout.membersChanged()
-  })
-  let tellEvent = ({ object, reason, message }: EventWrite) =>
-    log.warn(message, { event: reason, service: `${object.namespace}/${object.name}` })
-  let tellFindings: ((findings: readonly Finding[]) => void) | undefined
-  const gates = new HealthGates({
-    clock,
-    log,
-    probesAnyPort,
-    address: () => ownAddress(nodes.get(node), config.bind.address),
-    onStates: (states) => ring.say({ gates: states }),
-    event: (event) => tellEvent(event),
-    found: (findings) => tellFindings?.(findings),
-    ...(openProbe && { openProbe }),
-  })
-  let advertised: Advertised = { named: new Set(), pools: [] }
-  const unusable = new UnusableInterfaceTracker({ node, responder, log })
-  const sayOwn = () =>
-    ring.say({
-      ...ownLinks(localOnes(), advertised, responder),
-      unusable: unusable.refresh(),
-      mute,
-      mtu: mtuAt(config.bind.address, links.list()),
-    })
-  links.onChange(sayOwn)
-  responder.onSocketRetry(sayOwn)
-  sayOwn()
+  ring.onChange(() => lookout.membersChanged())
+  const address = () => ownAddress(nodes.get(node), config.bind.address)
+  const healthCheckOptions = { clock, log, probesAnyPort, address, ...(openProbe && { openProbe }) }
+  const { checks: gates, onEvent, onFindings } = createHealthChecks(ring, healthCheckOptions)
+  const linkMetadata = publishLinkMetadata(options, ring)
   const drain = new DrainSteps(clock, (step) => {
     ring.sayDrain(step)
     // Others have announced our addresses meanwhile. If this node never stopped answering, it has no news to announce.
@@ -207,8 +149,8 @@ export async function openMembership(options: MembershipOptions): Promise<OpenMe
       ring.onChange(listener)
       linkMonitor.onChange(listener)
     },
-    onEvent: (listener) => void (tellEvent = listener),
-    onFindings: (listener) => void (tellFindings = listener),
+    onEvent,
+    onFindings,
     planned(planned) {
       gates.planned(planned)
       failback?.planned(planned)
@@ -226,9 +168,7 @@ export async function openMembership(options: MembershipOptions): Promise<OpenMe
     claimed: () => lookout.claimed(),
     announces: () => supervise('announcing', announce()),
     configured(model) {
-      advertised = advertisedIn(model)
-      unusable.configure(model)
-      sayOwn()
+      linkMetadata.configure(model)
       const before = nodes
       nodes = model.nodes
       hosts = new Set([...nodes.values()].flatMap(({ addresses }) => addresses.map(formatIp)))
@@ -246,10 +186,77 @@ export async function openMembership(options: MembershipOptions): Promise<OpenMe
       drain.close()
       linkMonitor.close()
       failback?.close()
-      beating?.cancel()
+      watchdog.cancel()
       lookout.close()
       gates.close()
       ring.close()
+    },
+  }
+}
+
+type LinkMonitorDeps = Readonly<{ ring: Ring; gossip: () => Gossip; clock: Clock; failback: Failback | null }>
+
+/** Creates the monitor of the memberlist's link, and reports ARP/NDP conflicts with peer speakers to it as takeovers. */
+function createLinkMonitor(
+  options: MembershipOptions,
+  { ring, gossip, clock, failback }: LinkMonitorDeps,
+): LinkMonitor {
+  const { config, responder } = options
+  const linkMonitor = new LinkMonitor({
+    ...options,
+    bind: config.bind,
+    ring,
+    gossip,
+    clock,
+    onCarrierReturn(outageMs) {
+      if (outageMs > pauseLimitMs(config)) failback?.returnAfterOutage()
+    },
+    // Peers may have announced addresses that this node never gave up on another link.
+    onRejoined: () => responder.announceAgain(),
+  })
+  const takeovers = new TakeoverDetector((ip) => responder.has(ip))
+  responder.onConflict(({ ip, mac }) => {
+    if (!linkMonitor.isDetectionSuspended || !ring.hasMac(mac)) return
+    if (takeovers.recordConflict(ip, clock.monotonicMs())) linkMonitor.reportTakeover()
+  })
+  return linkMonitor
+}
+
+/** Creates the guard that probes each address before announcing it while this speaker reaches no peer. */
+function createSplitBrainGuard(options: MembershipOptions, ring: Ring, surroundings: Surroundings): Lookout {
+  const { responder, links, excludeInterfaces, log } = options
+  return new Lookout({
+    responder,
+    unreached: () => ring.unreached(),
+    mayBeNode: (ip, mac) => mayBeNode(ring, ip, mac),
+    links: () => localLinks(links.list(), excludeInterfaces).values(),
+    selectSource: options.probeSources.select,
+    openPort: surroundings.openAnswerPort,
+    clock: surroundings.clock,
+    log,
+  })
+}
+
+/** Publishes the state of this node's interfaces in its memberlist metadata, now and after each change. */
+function publishLinkMetadata(options: MembershipOptions, ring: Ring): Readonly<{ configure(model: Model): void }> {
+  const { config, node, responder, links, mute, excludeInterfaces, log } = options
+  let advertised: Advertised = { named: new Set(), pools: [] }
+  const unusable = new UnusableInterfaceTracker({ node, responder, log })
+  const publish = () =>
+    ring.say({
+      ...ownLinks(localLinks(links.list(), excludeInterfaces), advertised, responder),
+      unusable: unusable.refresh(),
+      mute,
+      mtu: mtuAt(config.bind.address, links.list()),
+    })
+  links.onChange(publish)
+  responder.onSocketRetry(publish)
+  publish()
+  return {
+    configure(model) {
+      advertised = advertisedIn(model)
+      unusable.configure(model)
+      publish()
     },
   }
 }

@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+import type { Finding } from '../../../advice/finding.ts'
+import type { EventWrite } from '../../../lib/object.ts'
+import { HealthGates, type HealthGatesOptions } from './health-gates.ts'
+import type { Ring } from './ring.ts'
+
+export type HealthCheckSetup = Readonly<{
+  checks: HealthGates
+  /** Sets the receiver of Events about Services. Until it is set, Events are logged as warnings. */
+  onEvent(listener: (event: EventWrite) => void): void
+  /** Sets the receiver of findings about misconfigured health checks. */
+  onFindings(listener: (findings: readonly Finding[]) => void): void
+}>
+
+/** Creates the per-Service health checks of this node, and publishes their results in its memberlist metadata. */
+export function createHealthChecks(
+  speakerList: Pick<Ring, 'say'>,
+  options: Omit<HealthGatesOptions, 'onStates' | 'event' | 'found'>,
+): HealthCheckSetup {
+  let recordEvent = ({ object, reason, message }: EventWrite) =>
+    options.log.warn(message, { event: reason, service: `${object.namespace}/${object.name}` })
+  let reportFindings: ((findings: readonly Finding[]) => void) | undefined
+  const checks = new HealthGates({
+    ...options,
+    onStates: (states) => speakerList.say({ gates: states }),
+    event: (event) => recordEvent(event),
+    found: (findings) => reportFindings?.(findings),
+  })
+  return {
+    checks,
+    onEvent: (listener) => void (recordEvent = listener),
+    onFindings: (listener) => void (reportFindings = listener),
+  }
+}
