@@ -2,17 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { BfdState, ControlPacket } from './codec.ts'
-import {
-  type BfdEvent,
-  type BfdTimers,
-  type BfdVariables,
-  initialSession,
-  isProven,
-  packetOf,
-  type Remote,
-  type Role,
-  step,
-} from './fsm.ts'
+import { type BfdEvent, initialSession, isProven, packetOf, step } from './fsm.ts'
+import type { BfdTimers, BfdVariables, Remote, Role } from './state.ts'
 
 const MS = 1000
 const timers: BfdTimers = { desiredMinTxUs: 100 * MS, requiredMinRxUs: 100 * MS, detectMult: 4 }

@@ -10,37 +10,8 @@
  * sends.
  */
 import type { BfdState, ControlPacket, Diag } from './codec.ts'
+import type { BfdTimers, BfdVariables, Remote, Role } from './state.ts'
 import { announcedTimers } from './timing.ts'
-
-/** The timers that one side announces, in microseconds. */
-export type BfdTimers = Readonly<{ desiredMinTxUs: number; requiredMinRxUs: number; detectMult: number }>
-
-/** `passive`: sends nothing until the peer was heard (§6.1). `echoUs`: the wanted time between our echoes; 0: none. */
-export type Role = Readonly<{ passive: boolean; echoUs: number }>
-
-/** The fields of the peer's last packet. */
-export type Remote = BfdTimers &
-  Readonly<{ requiredMinEchoRxUs: number; diag: Diag; demand: boolean; controlPlaneIndependent: boolean }>
-
-export type BfdVariables = Readonly<{
-  state: BfdState
-  diag: Diag
-  localId: number
-  /** 0: unknown. */
-  remoteId: number
-  remoteState: BfdState
-  /** Null: the peer was never heard, or not for a whole detection time. */
-  remote: Remote | null
-  /** The wanted timers while Up. */
-  timers: BfdTimers
-  role: Role
-  /** The peer allows echoes but returns none: we send none until the session is Up again. */
-  echoUseless: boolean
-  /** A poll sequence is under way (§6.5). */
-  polling: boolean
-  /** The timers announced before the poll sequence, in force until the peer agrees (§6.8.3); null: no change. */
-  earlier: BfdTimers | null
-}>
 
 export type BfdEvent =
   | Readonly<{ type: 'packet'; packet: ControlPacket }>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The BFD settings that BGP peers ask for, and how peers with the same address share a session. No I/O. */
-import type { BfdTimers, Role } from './fsm.ts'
+import type { BfdTimers, Role } from './state.ts'
 
 export type BfdProfileTimers = Readonly<{
   transmitMs: number

@@ -3,10 +3,11 @@
 import type { BfdPeer, BfdReflex, ReflexId } from '../lib/bfd-reflex.ts'
 import type { Clock } from '../lib/clock.ts'
 import type { ControlPacket, Diag } from './codec.ts'
-import { type BfdVariables, initialSession } from './fsm.ts'
+import { initialSession } from './fsm.ts'
 import { minTtlOf, type SharedNeed, settingsOf } from './need.ts'
 import { portOf } from './ports.ts'
 import { LiveSession } from './session.ts'
+import type { BfdVariables } from './state.ts'
 import { detectUs, echoOf } from './timing.ts'
 
 /** The effect of an event on the session. */

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type BfdEvent, type BfdVariables, initialSession, type Remote, step } from './fsm.ts'
+import { type BfdEvent, initialSession, step } from './fsm.ts'
 import { whyDown } from './peer-session.ts'
+import type { BfdVariables, Remote } from './state.ts'
 
 const remote: Remote = {
   desiredMinTxUs: 300_000,

@@ -4,7 +4,8 @@ import type { BfdSessionCounters } from '../lib/bfd-counters.ts'
 import type { BfdEcho, BfdPeer, BfdReflex, BfdSession, ReflexId } from '../lib/bfd-reflex.ts'
 import { Fault } from '../lib/fault.ts'
 import { type ControlPacket, encode, withoutPoll } from './codec.ts'
-import { type BfdEvent, type BfdVariables, packetOf, step } from './fsm.ts'
+import { type BfdEvent, packetOf, step } from './fsm.ts'
+import type { BfdVariables } from './state.ts'
 import { detectUs, echoOf, intervalUs, maySpeak } from './timing.ts'
 
 type SessionOptions = Readonly<{

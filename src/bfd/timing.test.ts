@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { BfdState } from './codec.ts'
-import { type BfdTimers, type BfdVariables, initialSession, packetOf, type Remote, type Role } from './fsm.ts'
+import { initialSession, packetOf } from './fsm.ts'
+import type { BfdTimers, BfdVariables, Remote, Role } from './state.ts'
 import { detectUs, echoOf, intervalUs } from './timing.ts'
 
 const MS = 1000

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** How fast a session sends, and how long it waits for the peer. All times are in microseconds. */
 import type { BfdEcho } from '../lib/bfd-reflex.ts'
-import type { BfdTimers, BfdVariables } from './fsm.ts'
+import type { BfdTimers, BfdVariables } from './state.ts'
 
 /** §6.8.3: the shortest interval while not Up, so that an absent peer costs little. */
 export const SLOW_US = 1_000_000

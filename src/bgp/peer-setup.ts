@@ -33,11 +33,6 @@ export type Dial = Omit<PeerDial, 'timeoutMs'>
 /** The peer's address and how to dial it, or why it cannot be dialled. */
 export type PeerReach = Readonly<{ dial: Dial; withheld: null }> | Readonly<{ dial: null; withheld: Withheld }>
 
-/** The BGPPeer of a session. One with several routers on its interface has the sessions `NAME`, `NAME%2` and so on. */
-export function bgpPeerOf(session: string): string {
-  return session.split('%', 1).join()
-}
-
 export type PeerSetup = Readonly<{ name: string; config: Config; reach: PeerReach }>
 
 /** The state of a peer. `withheld` null: it is dialled, or waits to be dialled. */

@@ -3,7 +3,6 @@
  * The names of peers in the Rib. A renamed BGPPeer keeps its former name there, so that no route is withdrawn while the
  * Services are planned again one by one.
  */
-import { bgpPeerOf } from './peer-setup.ts'
 import type { PeerRoute } from './rib-offers.ts'
 
 export class RibKeys {
@@ -38,4 +37,12 @@ export class RibKeys {
     const names = new Set(Array.from(sessions, bgpPeerOf))
     for (const [name, key] of this.#renamed) if (name === key || !names.has(name)) this.#renamed.delete(name)
   }
+}
+
+/**
+ * Returns the name of the BGPPeer to which a session belongs. A BGPPeer with several routers on its interface has
+ * sessions named `NAME`, `NAME%2` and so on.
+ */
+export function bgpPeerOf(session: string): string {
+  return session.split('%', 1).join()
 }

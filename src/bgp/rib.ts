@@ -10,7 +10,7 @@ import type { Egress, HeldBack, Outgoing } from './attributes.ts'
 import { encode } from './codec/codec.ts'
 import type { AddressFamily, Dialect } from './codec/message.ts'
 import { reachUpdates, unreachUpdates } from './codec/update-encode.ts'
-import { bgpPeerOf } from './peer-setup.ts'
+import { bgpPeerOf } from './rib-keys.ts'
 import { type OfferedPrefix, Offers, type PeerRoute, pathFor } from './rib-offers.ts'
 import { AdjRibOut } from './rib-out.ts'
 

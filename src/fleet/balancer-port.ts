@@ -7,7 +7,7 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import { formatIp } from '../lib/ip.ts'
-import type { FleetOutcome } from './outcome.ts'
+import type { FleetOutcome } from './outcome-types.ts'
 import type { Target } from './targets.ts'
 
 /** What HAProxy has in one place. */

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parseIp } from '../lib/ip.ts'
 import { type DnsRecord, recordsOf } from './dns-endpoint.ts'
-import type { FleetOutcome } from './outcome.ts'
+import type { FleetOutcome } from './outcome-types.ts'
 
 type Scene = Readonly<{
   /** The clusters that can be reached, and our own, which is the last one. */

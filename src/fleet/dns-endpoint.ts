@@ -5,7 +5,7 @@
  */
 import { formatIp } from '../lib/ip.ts'
 import { RECORD_TYPES } from './name-servers.ts'
-import type { FleetOutcome } from './outcome.ts'
+import type { FleetOutcome } from './outcome-types.ts'
 
 /** An entry of `spec.endpoints` of a DNSEndpoint. */
 export type DnsRecord = Readonly<{

@@ -1,68 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** All that our cluster concludes about one GlobalService: its routes, its status, and what is wrong with whom. */
-import type { Ip } from '../lib/ip.ts'
 import type { FleetRoute } from '../model/fleet.ts'
-import { type Choice, choicesOf, decide, type FleetDecision, type FleetMemory, lastRank } from './decide.ts'
-import type { GlobalService } from './global-service.ts'
-import { holdsAddress, type MemberProblem, type OwnMember, ownProblem, sharedProblem, worstIn } from './problems.ts'
-import type { ClusterReport, FleetStatus } from './report.ts'
-import { type ServiceProblem, warningsOf } from './service-problems.ts'
-import { byLeases, type LeaseView } from './strict.ts'
+import { type Choice, choicesOf, decide, type FleetDecision, lastRank } from './decide.ts'
+import type { FleetOutcome, FleetSituation, Ways } from './outcome-types.ts'
+import { holdsAddress, ownProblem, sharedProblem, worstIn } from './problems.ts'
+import type { ClusterReport } from './report.ts'
+import { warningsOf } from './service-problems.ts'
+import { byLeases } from './strict.ts'
 import { type Target, targetsOf } from './targets.ts'
 import { wellServing, whyServing } from './why.ts'
-
-export type FleetSituation = Readonly<{
-  service: GlobalService
-  self: string
-  /** All member clusters, in order of preference. */
-  members: readonly string[]
-  own: Readonly<{ member: OwnMember | null; endpoints: number; isDrained: boolean }>
-  /** What the other members say, by cluster; only of those whose word counts. */
-  said: ReadonlyMap<string, FleetStatus>
-  /** What others said before they were lost, and have not confirmed since. */
-  unconfirmed?: FleetSituation['said']
-  /** What is wrong with the other members. */
-  problems: ReadonlyMap<string, MemberProblem>
-  /** What we see of each member. */
-  sightings: ClusterReport['sightings']
-  /** The addresses of each member, as last known. */
-  addresses: ReadonlyMap<string, readonly Ip[]>
-  isConnected: boolean
-  hasWitness: boolean
-  /** Only for a strict GlobalService of our own cluster. */
-  leases?: LeaseView
-  /** Only for such a GlobalService, too: why routers may keep our routes for too long (withdrawal.ts). */
-  withdrawal?: MemberProblem | null
-  before: FleetMemory | null
-  /** On a monotonic clock. */
-  nowMs: number
-}>
-
-export type FleetOutcome = Readonly<{
-  service: GlobalService
-  members: readonly string[]
-  /** Null: our cluster is no member, so there is nothing to remember. */
-  memory: FleetDecision | null
-  /** Whether our Service gets the annotations. If our cluster was left out, it keeps them while it has the address. */
-  hasService: boolean
-  route: FleetRoute
-  status: FleetStatus
-  /** Clients reach a cluster that is known to serve. */
-  isServed: boolean
-  /** What works now, and may go wrong. */
-  warnings: readonly ServiceProblem[]
-  /** All members in their order. */
-  choices: readonly Choice[]
-  /** Where names and balancers send clients. */
-  targets: readonly Target[]
-  /** Our cluster serves nobody and does not know who does, so `targets` are a guess. The members' DNS servers know better. */
-  isUninformed: boolean
-  /** By cluster: what it says, and what we say. */
-  reports: ReadonlyMap<string, ClusterReport>
-}>
-
-/** What our routes, names and balancers do, and which clusters clients reach by them. */
-export type Ways = Pick<FleetOutcome, 'route' | 'targets'> & Pick<FleetStatus, 'serving'>
 
 /** Decides about one GlobalService. */
 export function conclude(scene: FleetSituation): FleetOutcome {

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What one cluster sees of one member, from its probes. */
 import type { HealthCheck } from './global-service.ts'
-import type { ClusterReport } from './report.ts'
 
 /** `unknown`: too few probes so far, or nobody can tell. */
 export type MemberHealth = 'up' | 'down' | 'unknown'
@@ -61,7 +60,7 @@ export type Sight = Readonly<{
   /** From the probes; undefined: nobody probes it. */
   probed: Sighting | undefined
   /** What its cluster says; undefined: that cannot be read. */
-  report: Pick<ClusterReport, 'endpoints'> | undefined
+  report: Readonly<{ endpoints: number }> | undefined
   /** What was seen before. */
   before: Seen | undefined
   /** On the wall clock. */

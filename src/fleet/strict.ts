@@ -5,18 +5,9 @@
  */
 import { list } from '../model/wording.ts'
 import { FLAWS } from './flaws.ts'
-import type { FleetOutcome, FleetSituation, Ways } from './outcome.ts'
+import type { FleetOutcome, FleetSituation, Ways } from './outcome-types.ts'
 import type { MemberCode, MemberProblem } from './problems.ts'
 import { API_SERVERS, MAJORITY, type StrictLease, type Wish } from './quorum.ts'
-
-/** What is known of the Leases of a GlobalService. */
-export type LeaseView = Readonly<{
-  /** The cluster with the most Leases; null: no cluster has one, as far as we can see. */
-  first: string | null
-  /** Until when our cluster may serve, in ms since 1970; null: it may not. */
-  sureUntilWallMs: number | null
-  problem: MemberProblem | null
-}>
 
 /** With these problems, a cluster that got the Leases would serve nobody. */
 const DISABLING: ReadonlySet<MemberCode | undefined> = new Set<MemberCode>([

@@ -6,7 +6,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { type HostnameClaim, type Hostnames, shareHostnames, zoneOf } from './hostnames.ts'
 import { type DnsSetup, hostOf } from './name-servers.ts'
-import type { FleetOutcome } from './outcome.ts'
+import type { FleetOutcome } from './outcome-types.ts'
 import { MAX_REMOTE_TTL_SECONDS, type RemoteHostnames } from './remote-spec.ts'
 import { contentOf, listAncestors, type NamedTargets, type RecordSet, recordsOf, type ZoneContent } from './zone.ts'
 

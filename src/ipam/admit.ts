@@ -19,7 +19,7 @@ import {
   poolNotForService,
   type Refusal,
 } from './refusal.ts'
-import type { Request } from './request.ts'
+import type { Request } from './request-types.ts'
 
 /** Addresses that a Service may claim now, or why it may not. */
 export type Found =

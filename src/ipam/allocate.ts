@@ -14,7 +14,7 @@ import { automaticGroups, mismatchOf } from './pools.ts'
 import { suits, unlessHeldBack, whyNoneAutomatic, whyNothingFree, whyWithheld } from './reasons.ts'
 import { isOwnDespiteHint, recall } from './recall.ts'
 import { noPools, poolNotForService, singleStackWithTwo, unknownFamily, unknownPool } from './refusal.ts'
-import type { Request } from './request.ts'
+import type { Request } from './request-types.ts'
 
 /** Addresses that a Service without any may claim now, or the refusal that its user can mend (reasons.ts). */
 export function allocate(ledger: Ledger, request: Request): Found {

@@ -16,7 +16,8 @@ import { primaryOf } from './family.ts'
 import type { Bid, Ledger } from './ledger.ts'
 import { reservationFor } from './promised.ts'
 import { findLastAddresses, recalled } from './recall.ts'
-import { type Request, requestOf } from './request.ts'
+import { requestOf } from './request.ts'
+import type { Request } from './request-types.ts'
 import { hasAddress, review } from './review.ts'
 
 type Turn = Readonly<{

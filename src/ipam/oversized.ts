@@ -3,19 +3,11 @@
  * What the allocator does if a field that it decides by exceeds its limit (`lib/object-limits.ts`) and is therefore unknown.
  * Such a Service gets no new address, and keeps the one that it has unless it would have to share it on unknown terms.
  */
-import { describeLimit, findTruncated, type LimitedField } from '../lib/object-limits.ts'
-import { hasAnnotation } from '../model/annotations.ts'
+import { describeLimit, findTruncated } from '../lib/object-limits.ts'
 import type { Pool } from '../model/pool.ts'
 import type { Service } from '../model/service.ts'
 import type { Refusal } from './refusal.ts'
-
-/** Returns the truncated field without which nobody can tell whether the Service may share an address; undefined if none. */
-export function findUnknownSharingField(service: Service): LimitedField | undefined {
-  if (!service.truncated) return undefined
-  const selector = service.externalTrafficPolicy === 'Local' ? (['spec.selector'] as const) : []
-  const compared = hasAnnotation(service, 'allow-shared-ip') ? (['spec.ports', ...selector] as const) : []
-  return findTruncated(service, 'metadata.annotations', ...compared)
-}
+import { findUnknownSharingField } from './sharing.ts'
 
 /** Returns the refusal for a Service whose request depends on a truncated field; null if the request is known in full. */
 export function refuseOversized(service: Service): Refusal | null {

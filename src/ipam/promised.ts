@@ -19,7 +19,7 @@ import { familiesOf, stackOf } from './family.ts'
 import type { Ledger } from './ledger.ts'
 import { isBuggy } from './ranges.ts'
 import { FAMILY_NAME, type Refusal } from './refusal.ts'
-import type { Request, Wanted } from './request.ts'
+import type { Request, Wanted } from './request-types.ts'
 import type { Terms } from './sharing.ts'
 
 /** The reservation that names the Service, or else the one that the Service binds. */

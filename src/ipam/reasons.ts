@@ -30,7 +30,7 @@ import {
   type RefusalCode,
   unknownFamily,
 } from './refusal.ts'
-import type { Request } from './request.ts'
+import type { Request } from './request-types.ts'
 
 /** The refusal if `pools` are those that the Service may use, and none of them offered an address. */
 export function whyNothingFree(ledger: Ledger, request: Request, pools: readonly Pool[]): Found {

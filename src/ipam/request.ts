@@ -3,34 +3,15 @@
 import { formatIp, type Ip, parseIp, sameIp } from '../lib/ip.ts'
 import { annotation } from '../model/annotations.ts'
 import { FLEET_ADDRESS } from '../model/fleet.ts'
-import type { Reservation } from '../model/reservation.ts'
 import type { Service } from '../model/service.ts'
 import { quote } from '../model/wording.ts'
 import { addressesIn } from './address-lists.ts'
-import { type Stack, stackOf } from './family.ts'
-import type { Bid, Ledger } from './ledger.ts'
+import { stackOf } from './family.ts'
+import type { Ledger } from './ledger.ts'
 import { refuseOversized } from './oversized.ts'
 import { bound } from './promised.ts'
-import type { Refusal } from './refusal.ts'
-import { type Terms, termsOf } from './sharing.ts'
-
-/** The requested addresses in their order; none: the Service leaves the choice to us. */
-export type Wanted = Readonly<{ ok: true; ips: readonly Ip[] }> | Readonly<{ ok: false; refusal: Refusal }>
-
-/** What a Service asks for, parsed once. */
-export type Request = Readonly<{
-  service: Service
-  /** The pool in the annotation; '': any pool. */
-  pool: string
-  wanted: Wanted
-  terms: Terms
-  /** The families of the cluster IPs, which the load balancer's addresses must match; null: they are invalid. */
-  stack: Stack | null
-  /** The reservation that `wanted` comes from. */
-  reservation?: Reservation
-  /** The addresses that were found for the Service earlier in this turn. */
-  chosen?: Bid
-}>
+import type { Request, Wanted } from './request-types.ts'
+import { termsOf } from './sharing.ts'
 
 /**
  * Reads what a Service asks for. An invalid list of addresses becomes a refusal in `wanted`. Without `pools`,

@@ -11,7 +11,8 @@ import { stackOf } from './family.ts'
 import type { Bid, Ledger } from './ledger.ts'
 import { holdsAddress, isOutdatedFor } from './promised.ts'
 import { noClusterIPs, notEnoughClusterIPs, quoted, type Refusal, unknownFamily } from './refusal.ts'
-import { isOpen, type Request, requestOf } from './request.ts'
+import { isOpen, requestOf } from './request.ts'
+import type { Request } from './request-types.ts'
 
 export type ServiceEvent = Readonly<{ type: 'Normal' | 'Warning'; reason: string; message: string }>
 

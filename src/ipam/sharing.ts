@@ -4,9 +4,9 @@
  * traffic to the same backends or spread it over the whole cluster, and no port is used twice.
  */
 
-import { annotation } from '../model/annotations.ts'
+import { findTruncated, type LimitedField } from '../lib/object-limits.ts'
+import { annotation, hasAnnotation } from '../model/annotations.ts'
 import type { Service } from '../model/service.ts'
-import { findUnknownSharingField } from './oversized.ts'
 
 export type Terms = Readonly<{
   /** Plays no part in sharing. It decides which retained address the Service gets from a full pool. */
@@ -110,4 +110,12 @@ export class Usage {
     for (const port of this.#users.get(service)?.ports ?? []) this.#portOwners.delete(port)
     this.#users.delete(service)
   }
+}
+
+/** Returns a truncated field that is needed to decide whether the Service may share an address, or undefined. */
+export function findUnknownSharingField(service: Service): LimitedField | undefined {
+  if (!service.truncated) return undefined
+  const selector = service.externalTrafficPolicy === 'Local' ? (['spec.selector'] as const) : []
+  const compared = hasAnnotation(service, 'allow-shared-ip') ? (['spec.ports', ...selector] as const) : []
+  return findTruncated(service, 'metadata.annotations', ...compared)
 }

@@ -2,7 +2,7 @@
 /** Annotations with which a Service asks for something: MetalLB's current keys, and the older ones, still supported. */
 import { nearest } from '../lib/nearest.ts'
 import { BINDS } from './reservation.ts'
-import type { Service } from './service.ts'
+import type { Service } from './service-types.ts'
 import { alternatives, quote } from './wording.ts'
 
 export const PREFIX = 'metallb.io/'

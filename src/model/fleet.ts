@@ -3,7 +3,7 @@
  * Annotations for several clusters. The fleet controller writes `address`, `rank` and `permits` to the Services of a GlobalService,
  * where the controller and the speakers of the same cluster read them. Users write `shared`, `drain` and `switched-to`.
  */
-import type { AnnouncedService } from './service.ts'
+import type { AnnouncedService } from './service-types.ts'
 
 const PREFIX = 'fleet.metallb.io/'
 /** On a Service: the address that its GlobalService asks for, in place of the annotation loadBalancerIPs. */

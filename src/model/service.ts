@@ -2,64 +2,16 @@
 
 import { type Family, formatIp, otherFamily, parseIp } from '../lib/ip.ts'
 import { type KubeObject, MOST_EXTERNAL_IPS, refOf } from '../lib/object.ts'
-import type { LimitedField } from '../lib/object-limits.ts'
 import type { Problem } from '../lib/problem.ts'
 import { fieldsOf, listAt, textAt } from '../lib/unchecked.ts'
 import { nameIn, PREFIX, WRITTEN } from './annotations.ts'
 import { FLEET_ANNOTATIONS } from './fleet.ts'
 import type { PoolIndex } from './pool-index.ts'
 import { ObjectProblems, Section } from './read.ts'
-import type { Labels } from './selector.ts'
+import type { AnnouncedService, Service } from './service-types.ts'
 import { quote } from './wording.ts'
 
-export type ServicePort = Readonly<{ protocol: string; port: number }>
-
-/**
- * The fields of a Service that speakers keep. They are all that decides which node announces it. Addresses in `ingress`
- * and annotations are unchecked text.
- */
-export type AnnouncedService = Readonly<{
-  /** `namespace/name`, as in MetalLB. It also decides ties. */
-  key: string
-  namespace: string
-  name: string
-  labels: Labels
-  annotations: Readonly<Record<string, string>>
-  type: string
-  loadBalancerClass: string | null
-  externalTrafficPolicy: 'Cluster' | 'Local'
-  healthCheckNodePort: number | null
-  /** A speaker in a cluster has only the `keptPorts`, and only with --connections=find. */
-  ports: readonly ServicePort[]
-  /** spec.loadBalancerSourceRanges as unchecked text; absent if there are none. A speaker has them only with `ports`. */
-  sourceRanges?: readonly string[]
-  /** status.loadBalancer.ingress[]: `ip` '' for a hostname-only entry. */
-  ingress: readonly Readonly<{ ip: string }>[]
-  /** The fields that exceed their limits, and are empty or incomplete here. Absent if there are none. */
-  truncated?: readonly LimitedField[]
-}>
-
-/** A Service with the fields that decide about its address. */
-export type Service = AnnouncedService &
-  Readonly<{
-    /** Milliseconds since 1970; 0 (oldest) without metadata.creationTimestamp. */
-    createdMs: number
-    /** metadata.resourceVersion: the Service with the newer one changed last. '' in hand-written manifests. */
-    version: string
-    ipFamilyPolicy: 'SingleStack' | 'PreferDualStack' | 'RequireDualStack'
-    /** spec.ipFamilies as written; the first one is the primary family. */
-    ipFamilies: readonly Family[]
-    /** The families of spec.clusterIPs in their order, or those that the API server would set; empty: none yet. */
-    clusterFamilies: readonly Family[]
-    /** clusterIP is None. */
-    headless: boolean
-    /** spec.selector for Pods; also part of the sharing rule for externalTrafficPolicy Local. */
-    podSelector: Labels
-    /** Deprecated spec.loadBalancerIP; '': unset. */
-    loadBalancerIp: string
-    /** The first MOST_EXTERNAL_IPS of spec.externalIPs, as unchecked text. */
-    externalIps: readonly string[]
-  }>
+export type { AnnouncedService, Service, ServicePort } from './service-types.ts'
 
 export type ParsedService = { ok: true; service: Service } | { ok: false; problems: Problem[] }
 

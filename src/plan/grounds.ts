@@ -5,13 +5,7 @@
  * A change of its own node, of the configuration or of the rules of the election touches all answers.
  */
 import { crc32 } from 'node:zlib'
-import type { World } from './world.ts'
-
-/** Tells whether the answer may be another one, now that `node` has come, gone or changed. `world` is the new one. */
-export type GroundTest = (node: string, world: World) => boolean
-
-/** A name: the answer rests on this node staying as it is. */
-export type Ground = string | GroundTest
+import type { GroundTest, World } from './world.ts'
 
 /** The answer may change with any node. */
 export const ALL_NODES: GroundTest = () => true

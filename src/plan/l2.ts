@@ -23,10 +23,10 @@ import {
   silenced,
   unpluggedOn,
 } from './eligibility.ts'
-import { ALL_NODES, FEW_SPEAKERS, type Ground, type GroundTest } from './grounds.ts'
+import { ALL_NODES, FEW_SPEAKERS } from './grounds.ts'
 import { type Silence, type SilenceReason, silence } from './silence.ts'
 import type { SpreadTicket } from './spread.ts'
-import type { Site, World } from './world.ts'
+import type { Ground, GroundTest, Site, World } from './world.ts'
 
 /** `ahead`: the node that answers instead, if that is the reason; in a large ring any node that comes before this one. */
 export type L2Plan = Readonly<{ announce: true; claims: readonly Claim[] }> | (Silence & Readonly<{ ahead?: string }>)

@@ -12,10 +12,10 @@ import { join, list } from '../model/wording.ts'
 import { type BgpPlan, planBgp, withoutEndpoints } from './bgp.ts'
 import { clusterRouteOf, withdrawn } from './clusters.ts'
 import { holdingOf } from './eligibility.ts'
-import { ALL_NODES, findAround, type Ground } from './grounds.ts'
+import { ALL_NODES, findAround } from './grounds.ts'
 import { type L2Plan, planL2, surveyL2 } from './l2.ts'
 import type { Silence, SilenceReason } from './silence.ts'
-import type { Site, World } from './world.ts'
+import type { Ground, Site, World } from './world.ts'
 
 /**
  * Reasons in addition to those of plans: by the plan a node announces, but it has no session with a router, its speaker is

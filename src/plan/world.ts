@@ -4,9 +4,7 @@ import type { Cidr } from '../lib/prefix.ts'
 import type { UnusableInterface } from '../lib/unusable-interface.ts'
 import type { Model } from '../model/model.ts'
 import type { GateKey, MixedGates } from './gate.ts'
-import type { Ground } from './grounds.ts'
 import type { NodeNetworks } from './networks.ts'
-import type { EvenSpread } from './spread.ts'
 
 /** A speaker with --l2-failback. `turn`: a later return has a higher one. `waits`: it has not been settled since. */
 export type Seniority = Readonly<{ turn: number; waits: boolean }>
@@ -77,7 +75,7 @@ export type World = Readonly<{
   /** By node; absent: a speaker of the ring runs without --l2-failback, so a node that comes back wins again at once. */
   seniority?: ReadonlyMap<string, Seniority> | undefined
   /** The owners by the even spread; absent: a speaker of the ring runs without it. */
-  spread?: Pick<EvenSpread, 'ownerOf'> | undefined
+  spread?: Readonly<{ ownerOf(key: string): string | undefined }> | undefined
   /** Nodes that have a BGP session with no router, so they announce no routes; absent: none. */
   unheard?: ReadonlySet<string>
   /** The strict Services that our own node may announce now, by `namespace/name`; absent: their annotations say so. */
@@ -92,3 +90,9 @@ export type World = Readonly<{
 
 /** The world as one node sees it: a plan says what `node` does. `restsOn` is told what the answer rests on. */
 export type Site = Readonly<{ world: World; node: string; restsOn?: ((...grounds: Ground[]) => void) | undefined }>
+
+/** Reports whether a cached plan may change because `node` joined, left or changed, given the new cluster state. */
+export type GroundTest = (node: string, world: World) => boolean
+
+/** A dependency of a cached plan: the name of a node that must not change, or a predicate over changed nodes. */
+export type Ground = string | GroundTest

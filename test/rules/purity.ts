@@ -3,7 +3,7 @@
 import { importsOf } from './imports.ts'
 import { withoutComments } from './text.ts'
 
-const PURE_FOLDERS = ['src/model/', 'src/plan/', 'src/ipam/', 'src/advice/']
+const PURE_FOLDERS = ['src/model/', 'src/plan/', 'src/ipam/', 'src/fleet/', 'src/advice/']
 /** All of a protocol but its shells. */
 const PURE_BUT_SHELLS = ['src/bfd/', 'src/bgp/', 'src/gossip/']
 const SHELL = /\/(?:session[^/]*|exchange|crypto)\.ts$/

@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict'
 import type { Borders } from '../../src/fleet/named-addresses.ts'
-import type { FleetOutcome } from '../../src/fleet/outcome.ts'
+import type { FleetOutcome } from '../../src/fleet/outcome-types.ts'
 import { changed, listAncestors, type RecordSet } from '../../src/fleet/zone.ts'
 import { ZoneBuilder } from '../../src/fleet/zone-builder.ts'
 import { createLog } from '../../src/lib/log.ts'

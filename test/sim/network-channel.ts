@@ -1,13 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 /** One direction of a simulated TCP connection: bytes keep their order, and what is lost is sent again. */
-import type { Host } from './network-host.ts'
+import type { Clock } from '../../src/lib/clock.ts'
+
+/** The part of a simulated host that a TCP connection uses. `Host` in network-host.ts implements it. */
+export type StreamHost = Readonly<{
+  id: number
+  clock: Clock
+  isDead: boolean
+  isReplaced: boolean
+  delayTo(other: Readonly<{ id: number }>): number | null
+  isCutFrom(other: Readonly<{ id: number }>): boolean
+  run(act: () => void): void
+}>
 
 export type Segment = Uint8Array | 'fin' | 'reset'
 
 /** The two ends of a channel. */
 export type ChannelEnds = Readonly<{
-  from: Host
-  to: Host
+  from: StreamHost
+  to: StreamHost
   /** Bytes that arrived and that nobody has listened to. */
   unheardBytes(): number
   /** False: nobody is there any more. */

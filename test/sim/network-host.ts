@@ -120,11 +120,11 @@ export class Host implements Network {
     return this.isDead && this.addresses.some((address) => this.#around.hostAt(address) !== this)
   }
 
-  delayTo(other: Host): number | null {
+  delayTo(other: Pick<Host, 'id'>): number | null {
     return this.#around.delayMs(this.id, other.id)
   }
 
-  isCutFrom(other: Host): boolean {
+  isCutFrom(other: Pick<Host, 'id'>): boolean {
     return this.#around.isCut(this.id, other.id)
   }
 

@@ -2,16 +2,15 @@
 /** A simulated TCP connection: two ends, and between them a channel for each direction. */
 import { Fault } from '../../src/lib/fault.ts'
 import type { ByteStream, NetworkFault, SocketAddress, StreamListener } from '../../src/lib/sockets.ts'
-import { Channel, type Segment } from './network-channel.ts'
-import type { Host } from './network-host.ts'
+import { Channel, type Segment, type StreamHost } from './network-channel.ts'
 
 /** As the real one: from there on `write` says false. */
 const GOOD_BYTES = 64 * 1024
 
 /** Connects two hosts that have agreed to it; the first end belongs to the one that dialled. */
 export function connectEnds(
-  dialler: readonly [Host, SocketAddress],
-  acceptor: readonly [Host, SocketAddress],
+  dialler: readonly [StreamHost, SocketAddress],
+  acceptor: readonly [StreamHost, SocketAddress],
 ): readonly [StreamEnd, StreamEnd] {
   const near = new StreamEnd(dialler[0], acceptor[1])
   const far = new StreamEnd(acceptor[0], dialler[1])
@@ -22,7 +21,7 @@ export function connectEnds(
 
 export class StreamEnd implements ByteStream {
   readonly remote: SocketAddress
-  readonly #host: Host
+  readonly #host: StreamHost
   #out: Channel | null = null
   #listener: StreamListener | null = null
   readonly #unheard: (Segment | Error)[] = []
@@ -32,7 +31,7 @@ export class StreamEnd implements ByteStream {
   #closed = false
   #onHeard: () => void = () => undefined
 
-  constructor(host: Host, remote: SocketAddress) {
+  constructor(host: StreamHost, remote: SocketAddress) {
     this.#host = host
     this.remote = remote
   }

@@ -5,7 +5,8 @@ import { Fault } from '../../src/lib/fault.ts'
 import { createLog } from '../../src/lib/log.ts'
 import type { ObjectEvent, ObjectListener, ObjectSink, ObjectSource } from '../../src/lib/object.ts'
 import { supervise } from '../../src/lib/supervise.ts'
-import type { Controller, ControllerOptions } from '../../src/programs/controller/controller.ts'
+import type { Controller } from '../../src/programs/controller/controller.ts'
+import type { ControllerOptions } from '../../src/programs/controller/options.ts'
 import type { MemoryObjects } from './memory-objects.ts'
 
 export type ReplicaOptions = Readonly<{

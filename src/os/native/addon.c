@@ -52,14 +52,3 @@ void addon_export(napi_env env, napi_value exports, const char *name, napi_callb
   napi_create_function(env, name, NAPI_AUTO_LENGTH, function, NULL, &value);
   napi_set_named_property(env, exports, name, value);
 }
-
-NAPI_MODULE_INIT() {
-  addon_init_neighbors(env, exports);
-  addon_init_multicast(env, exports);
-  addon_init_bfd(env, exports);
-  addon_init_links(env, exports);
-  addon_init_routers(env, exports);
-  addon_init_process(env, exports);
-  addon_init_tcp(env, exports);
-  return exports;
-}

@@ -10,68 +10,28 @@ import { readSilence, UNANNOUNCED } from '../../advice/silence-report.ts'
 import type { AnnouncedBy } from '../../advice/status-document.ts'
 import type { PoolCounters } from '../../ipam/ledger.ts'
 import type { TakenAddresses } from '../../ipam/taken.ts'
-import type { Clock } from '../../lib/clock.ts'
 import { Fault } from '../../lib/fault.ts'
 import type { Family, Ip } from '../../lib/ip.ts'
-import type { Log } from '../../lib/log.ts'
 import { Loop } from '../../lib/loop.ts'
-import type { ObjectEvent, ObjectSink, ObjectSource } from '../../lib/object.ts'
+import type { ObjectEvent } from '../../lib/object.ts'
 import type { Problem } from '../../lib/problem.ts'
 import { needsPermit } from '../../model/fleet.ts'
 import type { Model } from '../../model/model.ts'
-import type { Service } from '../../model/service.ts'
-import type { Unannounced } from '../../plan/unannounced.ts'
 import { Configuration } from '../daemon/configuration.ts'
 import { obstacleTo } from '../daemon/held-back.ts'
-import type { Installation } from '../daemon/installation.ts'
 import { ProblemLog } from '../daemon/problem-log.ts'
-import type { AddressApprover } from './address-approver.ts'
 import { Allocations } from './allocations.ts'
 import { AnnouncedConditions } from './announced.ts'
-import type { AnnouncementWatch, AnnouncerHooks } from './announcers.ts'
 import { type SpeakerWords, unlessHeldBack } from './diagnose.ts'
-import type { Keeper } from './keeper.ts'
 import { KnownNetworks } from './known-networks.ts'
+import type { ControllerOptions, StatusReaders } from './options.ts'
 import { type PacedStatus, peerStatuses } from './paced-statuses.ts'
 import { ProbeWaiter } from './probe-waiter.ts'
-import type { RivalsOptions } from './rivals.ts'
 import { Services } from './services.ts'
 import { SpeakerLists } from './speaker-lists.ts'
 import { Statuses } from './statuses.ts'
 import { StoredPromises } from './stored-promises.ts'
 import { Term } from './term.ts'
-
-export type ControllerOptions = Readonly<{
-  source: ObjectSource
-  sink: ObjectSink
-  log: Log
-  clock: Clock
-  /** Namespace of the metallb.io objects that count. */
-  namespace: string
-  /** Value of --lb-class; empty if it is not set. */
-  classes: readonly string[]
-  /** Whether to fill in the defaults of Services that an API server would set (for files). */
-  fillDefaults: boolean
-  /** Makes no decisions before `lead` is called. */
-  standby?: boolean
-  /** Stores the last valid configuration for restarts. */
-  keeper?: Pick<Keeper, 'load' | 'keep' | 'forget'>
-  /** Tells speakers which addresses of other classes they may announce. On a directory they read the reservations themselves. */
-  approver?: AddressApprover
-  /** Reads what speakers announce. Without it, the condition metallb.io/Announced is not maintained. */
-  announcements?: StatusReaders
-  /** Tells whether addresses of no pool have another reason than a deleted pool; not needed for a directory. */
-  installation?: Pick<Installation, 'look'>
-  /** Names the other program that writes the addresses of a Service; not needed for a directory. */
-  findWriter?: RivalsOptions['findWriter']
-}>
-
-export type StatusReaders = Readonly<{
-  /** Starts following the status objects of the speakers; called only while this controller leads. */
-  hear(hooks: AnnouncerHooks): AnnouncementWatch
-  /** Why no node announces a Service; null if no reason is known. Throws Fault if it cannot be asked for now. */
-  diagnose(service: Service, model: Model, words: SpeakerWords): Promise<Unannounced | null>
-}>
 
 /** Read-only view of a running controller. */
 export type ControllerView = Readonly<{

@@ -5,9 +5,11 @@
  */
 
 import { ALLOCATED_FROM_POOL, type Verdict } from '../../ipam/converge.ts'
+import { parseIp } from '../../lib/ip.ts'
 import { conditionOf, type KubeObject, refOf, type StatusWrite } from '../../lib/object.ts'
 import { findTruncated } from '../../lib/object-limits.ts'
-import { type Fields, fieldsOf, listAt, textAt } from '../../lib/unchecked.ts'
+import { type Fields, fieldAt, fieldsOf, listAt, textAt } from '../../lib/unchecked.ts'
+import { parseService, type Service } from '../../model/service.ts'
 
 export const CONDITION = 'metallb.io/AddressAssigned'
 
@@ -125,4 +127,25 @@ export function written(
 /** The transition time of a condition changes only with its status (Kubernetes API conventions). */
 function since(before: Fields, { status }: Condition, now: string): string {
   return before['status'] === status ? textAt(before, 'lastTransitionTime') || now : now
+}
+
+/**
+ * Returns a placeholder for a Service that has failed to parse ever since startup. The placeholder has the addresses of
+ * the Service but not its requests, so that they are not allocated to another Service before the error is fixed.
+ * Returns null if the Service has no address.
+ */
+export function standInFor(object: KubeObject): Service | null {
+  const ips = holdingOf(object).ips.map((text) => parseIp(text))
+  if (ips.length === 0) return null
+  const annotations = Object.entries(object.metadata.annotations).filter(([key]) => key.endsWith('/allow-shared-ip'))
+  const ipFamilies = ips.map((ip) => (ip?.family === 'ipv6' ? 'IPv6' : 'IPv4'))
+  const parsed = parseService(
+    {
+      ...object,
+      metadata: { ...object.metadata, annotations: Object.fromEntries(annotations) },
+      spec: { type: 'LoadBalancer', loadBalancerClass: fieldAt(object['spec'], 'loadBalancerClass'), ipFamilies },
+    },
+    { fillDefaults: true },
+  )
+  return parsed.ok ? parsed.service : null
 }

@@ -7,13 +7,11 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Applicant } from '../../ipam/allocator.ts'
 import { withHolding } from '../../ipam/converge.ts'
-import { parseIp } from '../../lib/ip.ts'
 import type { KubeObject, ObjectEvent } from '../../lib/object.ts'
 import type { Problem } from '../../lib/problem.ts'
-import { fieldAt } from '../../lib/unchecked.ts'
 import { handles, parseService, type Service } from '../../model/service.ts'
 import type { Configuration } from '../daemon/configuration.ts'
-import { type Condition, type Holding, holdingOf } from './holding.ts'
+import { type Condition, type Holding, holdingOf, standInFor } from './holding.ts'
 import type { RunningCluster } from './webhooks/losses.ts'
 
 /** An entry that is not `readable` is a stand-in (`standInFor`), and nothing is written for it. */
@@ -194,24 +192,4 @@ function isReplaced(entry: ServiceEntry, now: Holding): boolean {
 
 function isExpected({ held, writing, before }: ServiceEntry, now: Holding): boolean {
   return [held, writing, before].some((known) => known !== null && known.ips.join() === now.ips.join())
-}
-
-/**
- * Returns a stand-in for a Service that could not be read since the start. It has the addresses of the Service but not
- * its requests, so that no other Service gets them before the error is corrected. Null if the Service holds no address.
- */
-export function standInFor(object: KubeObject): Service | null {
-  const ips = holdingOf(object).ips.map((text) => parseIp(text))
-  if (ips.length === 0) return null
-  const annotations = Object.entries(object.metadata.annotations).filter(([key]) => key.endsWith('/allow-shared-ip'))
-  const ipFamilies = ips.map((ip) => (ip?.family === 'ipv6' ? 'IPv6' : 'IPv4'))
-  const parsed = parseService(
-    {
-      ...object,
-      metadata: { ...object.metadata, annotations: Object.fromEntries(annotations) },
-      spec: { type: 'LoadBalancer', loadBalancerClass: fieldAt(object['spec'], 'loadBalancerClass'), ipFamilies },
-    },
-    { fillDefaults: true },
-  )
-  return parsed.ok ? parsed.service : null
 }

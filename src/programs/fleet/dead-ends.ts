@@ -3,7 +3,8 @@
  * A balancer can only hope for clusters from which nothing comes back, if ours is cut off and its application fails. It then
  * counts as failing, so that routers prefer the balancers of the other clusters.
  */
-import type { FleetOutcome } from '../../fleet/outcome.ts'
+
+import type { FleetOutcome } from '../../fleet/outcome-types.ts'
 import type { KubeObject } from '../../lib/object.ts'
 import { LEADS_TO } from '../../model/fleet.ts'
 import { isVisibleTo } from '../../model/tenancy.ts'

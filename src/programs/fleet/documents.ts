@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What a running fleet controller answers under /api/v1/. */
 import { type DnsSetup, delegationOf, forwardBlockOf } from '../../fleet/name-servers.ts'
-import type { FleetOutcome } from '../../fleet/outcome.ts'
+import type { FleetOutcome } from '../../fleet/outcome-types.ts'
 import { formatIp } from '../../lib/ip.ts'
 import type { KubeObject } from '../../lib/object.ts'
 import { listAt, textAt } from '../../lib/unchecked.ts'

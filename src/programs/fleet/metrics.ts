@@ -3,7 +3,8 @@
  * The metrics metallb_fleet_*. Only the replica that leads has them, so that sums are correct. But each replica has the problems
  * of names and balancers, because all replicas fill PowerDNS and HAProxy while none leads.
  */
-import type { FleetOutcome } from '../../fleet/outcome.ts'
+
+import type { FleetOutcome } from '../../fleet/outcome-types.ts'
 import type { Sample } from '../../lib/metric.ts'
 import type { Metrics } from '../../lib/metrics.ts'
 import type { Problem } from '../../lib/problem.ts'

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { FleetOutcome } from '../../fleet/outcome.ts'
+
+import type { FleetOutcome } from '../../fleet/outcome-types.ts'
 import type { RemoteHostnames } from '../../fleet/remote-spec.ts'
 import type { ServiceProblem } from '../../fleet/service-problems.ts'
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import { type DnsSetup, withJoined } from '../../fleet/name-servers.ts'
 import { admit, type Borders } from '../../fleet/named-addresses.ts'
-import type { FleetOutcome } from '../../fleet/outcome.ts'
+import type { FleetOutcome } from '../../fleet/outcome-types.ts'
 import type { ServiceProblem } from '../../fleet/service-problems.ts'
 import type { KubeApi } from '../../kube/api.ts'
 import type { Clock } from '../../lib/clock.ts'

@@ -6,7 +6,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import type { FleetOutcome } from '../../fleet/outcome.ts'
+import type { FleetOutcome } from '../../fleet/outcome-types.ts'
 import { type MemberProblem, worstOf } from '../../fleet/problems.ts'
 import { statusOf } from '../../fleet/report.ts'
 import type { ServiceProblem } from '../../fleet/service-problems.ts'

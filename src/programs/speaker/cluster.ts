@@ -11,12 +11,9 @@ import type { KubeApi } from '../../kube/api.ts'
 import { ENDPOINT_SLICES, SECRETS, SERVICES } from '../../kube/resource.ts'
 import { type KubeSource, openSource, type WatchedResource } from '../../kube/source.ts'
 import { Versions } from '../../kube/versions.ts'
-import type { Responder } from '../../l2/responder.ts'
-import type { NamePattern } from '../../l2/scan.ts'
 import { systemClock as clock, type Timer } from '../../lib/clock.ts'
 import { Fault } from '../../lib/fault.ts'
 import type { Log } from '../../lib/log.ts'
-import type { Links } from '../../lib/net.ts'
 import type { ObjectSource } from '../../lib/object.ts'
 import { supervise } from '../../lib/supervise.ts'
 import { PASSWORDS } from '../../model/password-copy.ts'
@@ -29,13 +26,11 @@ import { findOwnPod } from '../daemon/own-pod.ts'
 import { watchIssuer } from '../daemon/permit-issuer.ts'
 import type { SpeakerFlags } from '../flags/daemon-flags.ts'
 import { serviceCanWait, sliceCanWait } from './can-wait.ts'
+import type { Reported } from './components.ts'
 import { DrainCounter } from './connections/drain-counter.ts'
 import type { OpenConnections } from './connections/open-connections.ts'
 import { reportSearch } from './connections/report.ts'
-import type { Conflicts } from './layer2/conflicts.ts'
 import { openAdvance } from './look/open-advance.ts'
-import type { SecondLook } from './look/second-look.ts'
-import type { Stations } from './look/stations.ts'
 import { lookAtNode } from './node/look-at-node.ts'
 import { NodeCheck } from './node/node-check.ts'
 import { tornFindings } from './node/torn-ring.ts'
@@ -43,10 +38,8 @@ import { CheckpointHealth } from './restart/checkpoint-health.ts'
 import { LastState } from './restart/last-state.ts'
 import { RememberingSource } from './restart/remembering-source.ts'
 import { type Discovery, type DiscoveryPlace, PodDiscovery } from './ring/discovery.ts'
-import type { OpenMembership } from './ring/open-membership.ts'
 import { CopiedPasswords } from './routers/copied-passwords.ts'
 import { isDaemonSetDeleted, isLastWith } from './routers/own-daemon-set.ts'
-import type { Peering } from './routers/peering.ts'
 import type { PeeringOptions } from './routers/peering-options.ts'
 import type { Speaker } from './speaker.ts'
 import { complain } from './status/complaint.ts'
@@ -76,22 +69,6 @@ export type SpeakerEnvironment = Readonly<{
   tookBareOpen?: PeeringOptions['tookBareOpen']
   /** Connects these parts with one that writes to the API server. Start it when the speaker announces. */
   report?: (parts: Reported) => Startable
-}>
-
-/** The parts that the API server is told about. */
-export type Reported = Readonly<{
-  speaker: Speaker
-  responder: Pick<Responder, 'findUnusable'>
-  membership: OpenMembership | null
-  routing: Peering
-  conflicts: Conflicts
-  /** Null: --connections is off. */
-  connections: OpenConnections | null
-  /** Asks the links who has an address. */
-  stations: Stations
-  look: SecondLook
-  links: Links
-  excludeInterfaces: readonly NamePattern[]
 }>
 
 /** Sends no request before the source is started. Throws a Fault for unreadable credentials. */

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Keeps what the answers about each Service rest on (plan/grounds.ts), and finds the Services that a change of the ring touches. */
 import { isDeepStrictEqual } from 'node:util'
-import { ALL_NODES, type Ground, type GroundTest, hasGrounds } from '../../plan/grounds.ts'
-import type { Site, World } from '../../plan/world.ts'
+import { ALL_NODES, hasGrounds } from '../../plan/grounds.ts'
+import type { Ground, GroundTest, Site, World } from '../../plan/world.ts'
 
 /** A question may be asked again and again between two plans. Beyond this number of tests, any node touches the Service. */
 const MOST_TESTS = 16

@@ -8,8 +8,8 @@ import { whyUnserved, whyWaiting } from '../../../ipam/unserved.ts'
 import { classOf, listedPart, type Service } from '../../../model/service.ts'
 import { list } from '../../../model/wording.ts'
 import { holdingOf } from '../../../plan/eligibility.ts'
-import type { Explanation, Sources } from './explain.ts'
 import { nodeSteps, onEachNode } from './explain-service.ts'
+import type { Explanation, Sources } from './explain-types.ts'
 import { Rehearsal, worldOf } from './rehearsal.ts'
 
 const PLAIN = { code: null, since: null, steps: [], history: [], remedy: null } as const

@@ -13,7 +13,7 @@ import type { Peer } from '../../../model/peer.ts'
 import type { Pool } from '../../../model/pool.ts'
 import { classOf } from '../../../model/service.ts'
 import { list } from '../../../model/wording.ts'
-import type { Explanation, Sources } from './explain.ts'
+import type { Explanation, Sources } from './explain-types.ts'
 
 const QUIET = { concerns: [], code: null, since: null, history: [], remedy: null } as const
 /** Services that a list names one by one. */

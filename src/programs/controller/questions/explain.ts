@@ -3,38 +3,17 @@
 
 import { EXPLAINED_KINDS, type ExplainDocument, type ExplainedKind } from '../../../advice/explain-document.ts'
 import { concerned, type Finding, poolsNamedIn } from '../../../advice/finding.ts'
-import type { LinkAnswers } from '../../../advice/link-answers.ts'
-import type { AnnouncedBy, StatusDocument } from '../../../advice/status-document.ts'
 import { formatIp, parseIp } from '../../../lib/ip.ts'
 import { nearest } from '../../../lib/nearest.ts'
 import { list, namesOf, quote } from '../../../model/wording.ts'
-import type { History } from '../../listeners/history.ts'
 import type { ForeignEntry, ServiceEntry } from '../services.ts'
 import { explainForeign, explainOtherType } from './explain-foreign.ts'
 import { explainAddress, explainNode, explainPeer, explainPool } from './explain-objects.ts'
 import { explainService } from './explain-service.ts'
-import { type StatusSources, statusOf } from './status.ts'
-
-type Origins = Pick<StatusSources, 'view' | 'cluster' | 'certificate'> &
-  Readonly<{
-    history: Pick<History, 'mentioning'>
-    /** Who has just answered for the address that is asked about. */
-    heard?: LinkAnswers | null
-  }>
-
-/** What the answers are made of. */
-export type Sources = Origins & Readonly<{ status: StatusDocument }>
+import type { Explanation, Origins, PoolInUse, Sources } from './explain-types.ts'
+import { statusOf } from './status.ts'
 
 export type Asked = Readonly<{ kind: string; name: string; nowMs: number }>
-
-/**
- * `concerns`: the objects whose findings belong to the answer. Only findings make it an answer about trouble.
- * `network`: so does what speakers say about the network of this pool; with `announcers`, only what these say.
- */
-export type Explanation = Pick<ExplainDocument, 'answer' | 'code' | 'since' | 'steps' | 'history' | 'remedy'> &
-  Readonly<{ concerns: readonly string[]; network?: PoolInUse | undefined }>
-
-type PoolInUse = Readonly<{ pool: string | null; announcers?: readonly AnnouncedBy[] | null }>
 
 /** Never throws for a wrong name: the document then says what was probably meant. */
 export async function explain(origins: Origins, { kind, name, nowMs }: Asked): Promise<ExplainDocument> {

@@ -12,7 +12,7 @@ import {
   GLOBAL_SERVICE_LABEL,
 } from '../../../fleet/dns-rivals.ts'
 import { type HostnameClaim, ownersOf, takenProblem } from '../../../fleet/hostnames.ts'
-import type { FleetOutcome } from '../../../fleet/outcome.ts'
+import type { FleetOutcome } from '../../../fleet/outcome-types.ts'
 import type { ServiceProblem } from '../../../fleet/service-problems.ts'
 import { APPLY_PATCH, hasCode, isThere, type KubeApi, KubeFault } from '../../../kube/api.ts'
 import { DNS_ENDPOINTS, GLOBAL_SERVICES, pathOf } from '../../../kube/resource.ts'

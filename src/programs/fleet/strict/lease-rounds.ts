@@ -7,6 +7,7 @@
  * one was sent, which leaves 3 s of SURE_MS.
  */
 import { randomUUID } from 'node:crypto'
+import type { LeaseView } from '../../../fleet/outcome-types.ts'
 import {
   API_SERVERS,
   afterAnswer,
@@ -23,7 +24,7 @@ import {
   type Wish,
 } from '../../../fleet/quorum.ts'
 import { isName } from '../../../fleet/report.ts'
-import { type LeaseView, leaseProblem } from '../../../fleet/strict.ts'
+import { leaseProblem } from '../../../fleet/strict.ts'
 import { JSON_PATCH, type KubeApi, KubeFault, type KubeFaultCode, type KubeRequest, orNull } from '../../../kube/api.ts'
 import { LEASES, pathOf } from '../../../kube/resource.ts'
 import { type Clock, sleep } from '../../../lib/clock.ts'

@@ -2,10 +2,10 @@
 /** All that strict GlobalServices need: their Leases, and the port at which speakers ask for permits (fleet/permit.ts). */
 import { generateKeyPairSync } from 'node:crypto'
 import { createSocket, type RemoteInfo, type Socket } from 'node:dgram'
+import type { LeaseView } from '../../../fleet/outcome-types.ts'
 import { issuerText, PERMIT_PORT, permitAnswer, serviceAskedFor } from '../../../fleet/permit.ts'
 import type { MemberProblem } from '../../../fleet/problems.ts'
 import { SURE_MS, type Wish } from '../../../fleet/quorum.ts'
-import type { LeaseView } from '../../../fleet/strict.ts'
 import { getTenant, TenantQuota } from '../../../lib/fair-share.ts'
 import { formatIp, type Ip } from '../../../lib/ip.ts'
 import { LeaseRounds, type LeaseRoundsOptions } from './lease-rounds.ts'

@@ -3,7 +3,7 @@
 import type { Finding } from '../../../advice/finding.ts'
 import { localLinks } from '../../../l2/scan.ts'
 import { defaultLink, isStrict } from '../../../os/kernel-readings.ts'
-import type { Reported } from '../cluster.ts'
+import type { Reported } from '../components.ts'
 import { listRequiredInterfaces, listUnusableInterfaces } from '../layer2/unusable-interfaces.ts'
 import { decodeMetadata } from '../ring/ring-metadata.ts'
 import { type Companion, type NodeScene, nodeFindings } from './node-findings.ts'

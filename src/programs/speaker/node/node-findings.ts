@@ -3,7 +3,7 @@
 
 import type { Finding } from '../../../advice/finding.ts'
 import { NODE_CODES, type NodeCode } from '../../../advice/node-codes.ts'
-import { bgpPeerOf } from '../../../bgp/peer-setup.ts'
+import { bgpPeerOf } from '../../../bgp/rib-keys.ts'
 import { answersArp } from '../../../l2/scan.ts'
 import { formatIp, parseIp } from '../../../lib/ip.ts'
 import { type Link, networksOf } from '../../../lib/net.ts'

@@ -15,7 +15,6 @@ import type { Gossip, MemberView } from '../../../gossip/session.ts'
 import { type Clock, sleep } from '../../../lib/clock.ts'
 import type { Log } from '../../../lib/log.ts'
 import { supervise } from '../../../lib/supervise.ts'
-import type { LinkMonitor } from './link-monitor.ts'
 import { LostMembers, watchedOf } from './lost-members.ts'
 import { decodeMetadata, encodeMetadata, type Metadata } from './ring-metadata.ts'
 import { isLive } from './ring-search.ts'
@@ -41,7 +40,7 @@ export type RingWatchOptions = Readonly<{
   /** The watch has found the member dead; the member list hears of it next. */
   onLost(name: string): void
   /** Unset: the link of this node always works. */
-  linkMonitor?: (() => Pick<LinkMonitor, 'confirmPeerLoss'>) | undefined
+  linkMonitor?: (() => Readonly<{ confirmPeerLoss(name: string): boolean }>) | undefined
   clock: Clock
   log: Log
 }>

@@ -3,7 +3,8 @@
  * Keeps the speaker from taking over the BGP session of another daemon on this node. It checks before each connection
  * that the speaker dials or accepts, and at intervals, because the kernel does not report new connections.
  */
-import { bgpPeerOf, type Dial, type PeerSetup, type PeerView } from '../../../bgp/peer-setup.ts'
+import type { Dial, PeerSetup, PeerView } from '../../../bgp/peer-setup.ts'
+import { bgpPeerOf } from '../../../bgp/rib-keys.ts'
 import type { Timer } from '../../../lib/clock.ts'
 import { Fault } from '../../../lib/fault.ts'
 import { parseIp } from '../../../lib/ip.ts'

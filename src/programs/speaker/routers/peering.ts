@@ -6,7 +6,8 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import type { StopReason } from '../../../bgp/fsm.ts'
-import { bgpPeerOf, type PeerEvent, type PeerSetup, whyDeaf } from '../../../bgp/peer-setup.ts'
+import { type PeerEvent, type PeerSetup, whyDeaf } from '../../../bgp/peer-setup.ts'
+import { bgpPeerOf } from '../../../bgp/rib-keys.ts'
 import type { PeerRoute } from '../../../bgp/rib-offers.ts'
 import { BgpSpeaker } from '../../../bgp/speaker.ts'
 import { warningOf } from '../../../bgp/view.ts'

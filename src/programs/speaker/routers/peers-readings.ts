@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the looking glass and the metrics read of a running speaker. It is computed on demand, not stored. */
 import type { BfdView } from '../../../bfd/sessions.ts'
-import { bgpPeerOf, type PeerView } from '../../../bgp/peer-setup.ts'
+import type { PeerView } from '../../../bgp/peer-setup.ts'
 import type { HeldRoute, SentRoute } from '../../../bgp/rib.ts'
+import { bgpPeerOf } from '../../../bgp/rib-keys.ts'
 import type { Peer } from '../../../model/peer.ts'
 
 /** The fields of a BGPPeer that people want to see beside its session. The password is not among them. */

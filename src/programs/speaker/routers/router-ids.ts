@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-import { bgpPeerOf } from '../../../bgp/peer-setup.ts'
+
+import { bgpPeerOf } from '../../../bgp/rib-keys.ts'
 import type { Link } from '../../../lib/net.ts'
 import type { Peer } from '../../../model/peer.ts'
 import { routerIdOf } from './own-side.ts'

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Logs the sessions with routers: each change, and each new reason of a failure once. */
-import { bgpPeerOf, type PeerEvent, type Withheld } from '../../../bgp/peer-setup.ts'
+import type { PeerEvent, Withheld } from '../../../bgp/peer-setup.ts'
+import { bgpPeerOf } from '../../../bgp/rib-keys.ts'
 import type { Log } from '../../../lib/log.ts'
 import type { DrainState } from './leaving.ts'
 

@@ -5,7 +5,8 @@
  */
 import { createHash } from 'node:crypto'
 import type { BfdView } from '../../../bfd/sessions.ts'
-import { bgpPeerOf, type PeerView } from '../../../bgp/peer-setup.ts'
+import type { PeerView } from '../../../bgp/peer-setup.ts'
+import { bgpPeerOf } from '../../../bgp/rib-keys.ts'
 import { limitsText } from '../../../bgp/view.ts'
 import { formatIp, type Ip } from '../../../lib/ip.ts'
 import { textAt } from '../../../lib/unchecked.ts'

@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The state variables of a BFD session. Section numbers refer to RFC 5880. */
+import type { BfdState, Diag } from './codec.ts'
+
+/** The timer parameters that one system advertises (§4.1). Intervals are in microseconds. */
+export type BfdTimers = Readonly<{ desiredMinTxUs: number; requiredMinRxUs: number; detectMult: number }>
+
+/**
+ * A `passive` session sends nothing until it receives a packet from the peer (§6.1). `echoUs` is the desired interval
+ * between Echo packets in microseconds; 0 disables the Echo function.
+ */
+export type Role = Readonly<{ passive: boolean; echoUs: number }>
+
+/** The fields of the last Control packet received from the peer. */
+export type Remote = BfdTimers &
+  Readonly<{ requiredMinEchoRxUs: number; diag: Diag; demand: boolean; controlPlaneIndependent: boolean }>
+
+/** The state variables of one session (§6.8.1). */
+export type BfdVariables = Readonly<{
+  state: BfdState
+  diag: Diag
+  localId: number
+  /** The discriminator of the peer (bfd.RemoteDiscr); 0 if it is unknown. */
+  remoteId: number
+  remoteState: BfdState
+  /** Null if no packet has been received from the peer, or none within the Detection Time. */
+  remote: Remote | null
+  /** The configured timers, which apply while the session is Up. */
+  timers: BfdTimers
+  role: Role
+  /** Whether the peer accepts Echo packets but loops none back. No more are sent until the session comes Up again. */
+  echoUseless: boolean
+  /** Whether a Poll Sequence is in progress (§6.5). */
+  polling: boolean
+  /** The timers advertised before the Poll Sequence, which stay in effect until it ends (§6.8.3); null if unchanged. */
+  earlier: BfdTimers | null
+}>

@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Input and result types of the decision that one cluster makes about one GlobalService. */
+import type { Ip } from '../lib/ip.ts'
+import type { FleetRoute } from '../model/fleet.ts'
+import type { Choice, FleetDecision, FleetMemory } from './decide.ts'
+import type { GlobalService } from './global-service.ts'
+import type { MemberProblem, OwnMember } from './problems.ts'
+import type { ClusterReport, FleetStatus } from './report.ts'
+import type { ServiceProblem } from './service-problems.ts'
+import type { Target } from './targets.ts'
+
+/** The input of the decision about one GlobalService. */
+export type FleetSituation = Readonly<{
+  service: GlobalService
+  self: string
+  /** All member clusters, in order of preference. */
+  members: readonly string[]
+  own: Readonly<{ member: OwnMember | null; endpoints: number; isDrained: boolean }>
+  /**
+   * The statuses that the other members report, by cluster name. Includes only members whose reports are currently
+   * trusted.
+   */
+  said: ReadonlyMap<string, FleetStatus>
+  /** The last statuses of members that became unreachable and have not reported since. */
+  unconfirmed?: FleetSituation['said']
+  /** The problems of the other members, by cluster name. */
+  problems: ReadonlyMap<string, MemberProblem>
+  /** The health of each member, as probed from the local cluster. */
+  sightings: ClusterReport['sightings']
+  /** The last known addresses of each member, by cluster name. */
+  addresses: ReadonlyMap<string, readonly Ip[]>
+  isConnected: boolean
+  hasWitness: boolean
+  /** The state of the Leases. Set only for a strict GlobalService of the local cluster. */
+  leases?: LeaseView
+  /** Why routers may retain the routes of the local cluster for too long. Set only together with `leases`. */
+  withdrawal?: MemberProblem | null
+  before: FleetMemory | null
+  /** The current time on a monotonic clock, in milliseconds. */
+  nowMs: number
+}>
+
+/** The result of the decision about one GlobalService. */
+export type FleetOutcome = Readonly<{
+  service: GlobalService
+  members: readonly string[]
+  /** The state to carry over to the next decision; null if the local cluster is not a member. */
+  memory: FleetDecision | null
+  /**
+   * Whether the local Service gets the fleet annotations. If the local cluster was removed from the members, the
+   * Service keeps them as long as it has the address.
+   */
+  hasService: boolean
+  route: FleetRoute
+  status: FleetStatus
+  /** Whether clients reach a cluster that is known to be serving. */
+  isServed: boolean
+  /** Warnings about a configuration that works now but may fail later. */
+  warnings: readonly ServiceProblem[]
+  /** All members, in order of preference. */
+  choices: readonly Choice[]
+  /** The targets to which DNS records and load balancers send clients. */
+  targets: readonly Target[]
+  /**
+   * Whether the local cluster is not serving and does not know which cluster is. `targets` is then a guess, and the DNS
+   * servers of the members are more reliable.
+   */
+  isUninformed: boolean
+  /** The report of each cluster, including the local one, by cluster name. */
+  reports: ReadonlyMap<string, ClusterReport>
+}>
+
+/** How traffic is steered: the local routes, the DNS and load balancer targets, and the clusters that clients reach. */
+export type Ways = Pick<FleetOutcome, 'route' | 'targets'> & Pick<FleetStatus, 'serving'>
+
+/** The observed state of the Leases of a strict GlobalService. */
+export type LeaseView = Readonly<{
+  /** The cluster that holds the most Leases; null if no cluster is known to hold one. */
+  first: string | null
+  /** Until when the local cluster may serve, in milliseconds since the Unix epoch; null if it may not serve. */
+  sureUntilWallMs: number | null
+  problem: MemberProblem | null
+}>

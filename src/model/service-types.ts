@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Types of a parsed Kubernetes Service. `parseService` in service.ts creates these values. */
+import type { Family } from '../lib/ip.ts'
+import type { LimitedField } from '../lib/object-limits.ts'
+import type { Labels } from './selector.ts'
+
+export type ServicePort = Readonly<{ protocol: string; port: number }>
+
+/**
+ * The fields of a Service that speakers cache, which are all that is needed to decide which node announces it. The
+ * addresses in `ingress` and in annotations are not validated.
+ */
+export type AnnouncedService = Readonly<{
+  /** `namespace/name`, as in MetalLB. Also used as a tie-breaker. */
+  key: string
+  namespace: string
+  name: string
+  labels: Labels
+  annotations: Readonly<Record<string, string>>
+  type: string
+  loadBalancerClass: string | null
+  externalTrafficPolicy: 'Cluster' | 'Local'
+  healthCheckNodePort: number | null
+  /**
+   * spec.ports. In a cluster, a speaker caches only the ports that connection forwarding needs, and only if it is
+   * enabled.
+   */
+  ports: readonly ServicePort[]
+  /**
+   * spec.loadBalancerSourceRanges, not validated; absent if empty. A speaker caches them only together with `ports`.
+   */
+  sourceRanges?: readonly string[]
+  /** status.loadBalancer.ingress. `ip` is '' for an entry that has only a hostname. */
+  ingress: readonly Readonly<{ ip: string }>[]
+  /** The fields that exceeded their size limits and are therefore empty or incomplete. Absent if there are none. */
+  truncated?: readonly LimitedField[]
+}>
+
+/** A Service with the additional fields that the controller needs to allocate its addresses. */
+export type Service = AnnouncedService &
+  Readonly<{
+    /** metadata.creationTimestamp in milliseconds since the Unix epoch; 0 (the oldest) if it is missing. */
+    createdMs: number
+    /** metadata.resourceVersion, used to tell which Service changed last; '' in hand-written manifests. */
+    version: string
+    ipFamilyPolicy: 'SingleStack' | 'PreferDualStack' | 'RequireDualStack'
+    /** spec.ipFamilies as written; the first one is the primary family. */
+    ipFamilies: readonly Family[]
+    /**
+     * The IP families of spec.clusterIPs in order, or those that the API server would assign. Empty if none is assigned
+     * yet.
+     */
+    clusterFamilies: readonly Family[]
+    /** Whether spec.clusterIP is `None`. */
+    headless: boolean
+    /**
+     * spec.selector. Services with externalTrafficPolicy Local may share an address only if their selectors are equal.
+     */
+    podSelector: Labels
+    /** The deprecated spec.loadBalancerIP; '' if unset. */
+    loadBalancerIp: string
+    /** The first entries of spec.externalIPs (their number is limited), not validated. */
+    externalIps: readonly string[]
+  }>

@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Options and dependencies of the controller, shared with the Service reconciler that runs while it is the leader. */
+import type { Clock } from '../../lib/clock.ts'
+import type { Log } from '../../lib/log.ts'
+import type { ObjectSink, ObjectSource } from '../../lib/object.ts'
+import type { Model } from '../../model/model.ts'
+import type { Service } from '../../model/service.ts'
+import type { Unannounced } from '../../plan/unannounced.ts'
+import type { Installation } from '../daemon/installation.ts'
+import type { AddressApprover } from './address-approver.ts'
+import type { AnnouncementWatch, AnnouncerHooks } from './announcers.ts'
+import type { SpeakerWords } from './diagnose.ts'
+import type { Keeper } from './keeper.ts'
+import type { RivalsOptions } from './rivals.ts'
+
+export type ControllerOptions = Readonly<{
+  source: ObjectSource
+  sink: ObjectSink
+  log: Log
+  clock: Clock
+  /** The namespace whose metallb.io objects configure the controller. */
+  namespace: string
+  /** The load balancer classes from --lb-class; empty if the flag is not set. */
+  classes: readonly string[]
+  /** Whether to apply the Service defaults that an API server would set. Needed for manifests read from files. */
+  fillDefaults: boolean
+  /** Whether to wait for leader election: nothing is reconciled until `lead` is called. */
+  standby?: boolean
+  /** Persists the last valid configuration across restarts. */
+  keeper?: Pick<Keeper, 'load' | 'keep' | 'forget'>
+  /**
+   * Approves the addresses of other load balancer classes that speakers may announce. Not needed with a manifest
+   * directory, where speakers read the AddressReservations themselves.
+   */
+  approver?: AddressApprover
+  /** Reports what speakers announce. If absent, the condition metallb.io/Announced is not maintained. */
+  announcements?: StatusReaders
+  /**
+   * Checks whether a pool is missing for a reason other than its deletion, such as the removal of its CRD. Not needed
+   * with a manifest directory.
+   */
+  installation?: Pick<Installation, 'look'>
+  /** Identifies a competing controller that writes the addresses of a Service. Not needed with a manifest directory. */
+  findWriter?: RivalsOptions['findWriter']
+}>
+
+/** Reads the status objects that speakers write. */
+export type StatusReaders = Readonly<{
+  /** Starts watching the status objects of the speakers. Called only while this controller is the leader. */
+  hear(hooks: AnnouncerHooks): AnnouncementWatch
+  /**
+   * Resolves with the reason why no node announces a Service, or null if none is known. Rejects with an operational
+   * error if the reason cannot be queried at the moment.
+   */
+  diagnose(service: Service, model: Model, words: SpeakerWords): Promise<Unannounced | null>
+}>
