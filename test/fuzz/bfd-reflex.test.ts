@@ -6,6 +6,6 @@ const ADDRESSES = [1, 2, 3, 4, 5, 6, 7, 8].map((host) => `addr add fd00::${host}
 
 fuzzReflex({
   name: 'bfd-reflex',
-  files: /^(bfd.*|packet-socket|heartbeat|siphash|time-slice)\./,
+  files: /^(bfd.*|packet-socket|heartbeat|siphash|thread|time-slice)\./,
   network: ['link set lo up', ...ADDRESSES],
 })

@@ -9,6 +9,6 @@ const WIRES = [0, 1].flatMap((wire) => [
 
 fuzzReflex({
   name: 'neighbor-reflex',
-  files: /^(neighbor.*|arp|ndp|packet-socket|heartbeat|time-slice)\./,
+  files: /^(neighbor.*|arp|ndp|packet-socket|heartbeat|thread|time-slice)\./,
   network: WIRES,
 })

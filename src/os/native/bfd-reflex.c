@@ -4,7 +4,6 @@
 
 #include <errno.h>
 #include <net/if.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
@@ -15,6 +14,7 @@
 #include <unistd.h>
 
 #include "bfd-reflex-state.h"
+#include "thread.h"
 
 struct bfd_socket *bfd_find_socket(const struct bfd_reflex *reflex, int32_t id) {
   struct bfd_socket *socket = reflex->sockets;
@@ -26,17 +26,6 @@ struct bfd_session *bfd_find_session(const struct bfd_reflex *reflex, int32_t id
   struct bfd_session *session = reflex->sessions;
   while (session && session->id != id) session = session->next;
   return session;
-}
-
-static int start_thread(struct bfd_reflex *reflex) {
-  sigset_t all;
-  sigset_t before;
-  sigfillset(&all); /* signals are for JavaScript */
-  pthread_sigmask(SIG_SETMASK, &all, &before);
-  int error = pthread_create(&reflex->thread, NULL, bfd_run, reflex);
-  pthread_sigmask(SIG_SETMASK, &before, NULL);
-  if (error == 0) pthread_setname_np(reflex->thread, "bfd-reflex");
-  return -error;
 }
 
 static void make_lock(pthread_mutex_t *lock) {
@@ -110,7 +99,7 @@ int bfd_open(struct bfd_reflex **out, uint32_t late_ms, bfd_report report, void 
   if (error == 0) error = watch(reflex, reflex->wake, BFD_WAKE);
   if (error == 0) error = watch(reflex, reflex->timer, BFD_TIMER);
   if (error == 0) error = seed(reflex);
-  if (error == 0) error = start_thread(reflex);
+  if (error == 0) error = thread_start(&reflex->thread, "bfd-reflex", bfd_run, reflex);
   if (error == 0)
     *out = reflex;
   else

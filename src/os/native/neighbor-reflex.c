@@ -3,7 +3,6 @@
 #include "neighbor-reflex.h"
 
 #include <errno.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
@@ -11,17 +10,7 @@
 #include <unistd.h>
 
 #include "neighbor-reflex-state.h"
-
-static int start_thread(struct reflex *reflex) {
-  sigset_t all;
-  sigset_t before;
-  sigfillset(&all); /* signals are for JavaScript */
-  pthread_sigmask(SIG_SETMASK, &all, &before);
-  int error = pthread_create(&reflex->thread, NULL, reflex_run, reflex);
-  pthread_sigmask(SIG_SETMASK, &before, NULL);
-  if (error == 0) pthread_setname_np(reflex->thread, "neighbor-reflex");
-  return -error;
-}
+#include "thread.h"
 
 static void free_claims(struct claims *claims) {
   free((void *)claims->table.keys); /* one allocation contains all arrays */
@@ -59,7 +48,7 @@ int reflex_open(struct reflex **out, uint32_t pause_ms, reflex_report report, vo
   if (reflex->epoll < 0 || reflex->wake < 0 || epoll_ctl(reflex->epoll, EPOLL_CTL_ADD, reflex->wake, &event) != 0)
     error = -errno;
   if (error == 0) error = packet_permitted();
-  if (error == 0) error = start_thread(reflex);
+  if (error == 0) error = thread_start(&reflex->thread, "neighbor-reflex", reflex_run, reflex);
   if (error == 0)
     *out = reflex;
   else
