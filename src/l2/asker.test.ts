@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { buildLink } from '../../test/sim/link-builder.ts'
 import { Fault } from '../lib/fault.ts'
 import { createLog } from '../lib/log.ts'
 import type { NeighborProtocol } from '../lib/neighbors.ts'
@@ -12,21 +13,7 @@ import { selectProbeSource } from './probe-source.ts'
 
 const MINE = '02:00:00:00:00:01'
 const THEIRS = '02:00:00:00:00:02'
-const LINK: Link = {
-  index: 2,
-  name: 'eth0',
-  mac: MINE,
-  up: true,
-  carrier: true,
-  broadcast: true,
-  noArp: false,
-  mtu: 1500,
-  multicast: true,
-  hasMaster: false,
-  master: null,
-  linkLocal: 'fe80::1',
-  addresses: [{ address: '10.0.0.1', prefixBits: 24 }],
-}
+const LINK = buildLink({ mac: MINE, linkLocal: 'fe80::1', addresses: [{ address: '10.0.0.1', prefixBits: 24 }] })
 
 /** An asker on these links. `sent` and `coming` have the frames of its ports, and `opened` lists the ports. */
 function rig(links: readonly Link[], cannotOpen = '') {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { buildLink } from '../../test/sim/link-builder.ts'
 import { SimReflex } from '../../test/sim/neighbor-reflex.ts'
 import { SimLinks } from '../../test/sim/wire.ts'
 import type { Clock } from '../lib/clock.ts'
@@ -12,22 +13,8 @@ import { decode as decodeNdp, encode as encodeNdp, solicitedNode, unsolicited } 
 import { type Conflict, Responder, Rotation } from './responder.ts'
 
 const MAC = (index: number) => `02:00:00:00:00:0${index}`
-const link = (index: number, fields: Partial<Link> = {}): Link => ({
-  index,
-  name: `eth${index}`,
-  mac: MAC(index),
-  up: true,
-  carrier: true,
-  broadcast: true,
-  noArp: false,
-  mtu: 1500,
-  multicast: true,
-  hasMaster: false,
-  master: null,
-  linkLocal: null,
-  addresses: [],
-  ...fields,
-})
+const link = (index: number, fields: Partial<Link> = {}): Link =>
+  buildLink({ index, name: `eth${index}`, mac: MAC(index), ...fields })
 const VIP = '192.0.2.1'
 const VIP_NUMBER = 0xc000_0201
 const VIP6 = '2001:db8::1'

@@ -1,26 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { buildLink } from '../../test/sim/link-builder.ts'
 import type { Link } from '../lib/net.ts'
 import { describeUnusable } from '../lib/unusable-interface.ts'
 import { answersArp, answersNdp, findUnusableInterfaces, localLinks } from './scan.ts'
-
-const link = (fields: Partial<Link>): Link => ({
-  index: 2,
-  name: 'eth0',
-  mac: '02:00:00:00:00:01',
-  up: true,
-  carrier: true,
-  broadcast: true,
-  noArp: false,
-  mtu: 1500,
-  multicast: true,
-  hasMaster: false,
-  master: null,
-  linkLocal: null,
-  addresses: [],
-  ...fields,
-})
 
 const ANSWERS: [string, Partial<Link>, boolean][] = [
   ['an Ethernet link that is up', {}, true],
@@ -32,7 +16,7 @@ const ANSWERS: [string, Partial<Link>, boolean][] = [
   ['a link without an Ethernet address', { mac: null }, false],
 ]
 for (const [name, fields, expected] of ANSWERS) {
-  test(`${expected ? 'ARP' : 'no ARP'} on ${name}`, () => assert.equal(answersArp(link(fields)), expected))
+  test(`${expected ? 'ARP' : 'no ARP'} on ${name}`, () => assert.equal(answersArp(buildLink(fields)), expected))
 }
 
 const MACS: [string, string, boolean][] = [
@@ -49,7 +33,7 @@ const MACS: [string, string, boolean][] = [
 ]
 for (const [name, mac, isUsed] of MACS) {
   test(`a link with a MAC address of ${name} is ${isUsed ? 'used' : 'not used'}`, () =>
-    assert.equal(localLinks([link({ mac })], []).has('eth0'), isUsed))
+    assert.equal(localLinks([buildLink({ mac })], []).has('eth0'), isUsed))
 }
 
 const SOLICITED: [string, Partial<Link>, boolean][] = [
@@ -65,7 +49,7 @@ const SOLICITED: [string, Partial<Link>, boolean][] = [
 ]
 for (const [name, fields, expected] of SOLICITED) {
   test(`${expected ? 'NDP' : 'no NDP'} on ${name}`, () =>
-    assert.equal(answersNdp(link({ linkLocal: 'fe80::1', ...fields })), expected))
+    assert.equal(answersNdp(buildLink({ linkLocal: 'fe80::1', ...fields })), expected))
 }
 
 const EXCLUDES: [string, RegExp[], string[]][] = [
@@ -76,14 +60,14 @@ const EXCLUDES: [string, RegExp[], string[]][] = [
 ]
 for (const [name, exclude, expected] of EXCLUDES) {
   test(`excluded by name: ${name}`, () => {
-    const links = ['eth0', 'veth12', 'lo'].map((of, index) => link({ name: of, index, up: false }))
+    const links = ['eth0', 'veth12', 'lo'].map((of, index) => buildLink({ name: of, index, up: false }))
     assert.deepEqual([...localLinks(links, exclude).keys()], expected)
   })
 }
 
-const BRIDGE = link({ index: 20, name: 'br0' })
-const BOND = link({ index: 21, name: 'bond0', hasMaster: true, master: 20 })
-const VRF = link({ index: 22, name: 'red', noArp: true })
+const BRIDGE = buildLink({ index: 20, name: 'br0' })
+const BOND = buildLink({ index: 21, name: 'bond0', hasMaster: true, master: 20 })
+const VRF = buildLink({ index: 22, name: 'red', noArp: true })
 const UNUSABLE: readonly Readonly<{ fields: Partial<Link>; protocol?: 'ndp'; text: RegExp }>[] = [
   { fields: { hasMaster: true, master: 20 }, text: /^eth0 is a port of br0; name br0 in spec\.interfaces instead$/ },
   { fields: { hasMaster: true, master: 21 }, text: /^eth0 is a port of bond0; name br0 in spec\.interfaces instead$/ },
@@ -98,7 +82,7 @@ const UNUSABLE: readonly Readonly<{ fields: Partial<Link>; protocol?: 'ndp'; tex
 ]
 for (const { fields, protocol = 'arp', text } of UNUSABLE) {
   test(`findUnusableInterfaces names the reason: ${text.source}`, () => {
-    const one = link(fields)
+    const one = buildLink(fields)
     const node = { links: [one, BRIDGE, BOND, VRF], exclude: [/^veth/], hasSocket: (name: string) => name === 'br0' }
     assert.match(describeUnusable(findUnusableInterfaces(protocol, [one.name, 'br0'], node)), text)
     assert.deepEqual(findUnusableInterfaces(protocol, 'all', node), [])

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { buildLink } from '../../test/sim/link-builder.ts'
 import { fromHex, toHex } from '../lib/bytes.ts'
 import type { Link } from '../lib/net.ts'
 import { decodeLinks } from './netlink.ts'
@@ -15,21 +16,7 @@ const BOND_MEMBER = `${header('40000000', '1000')} ${info('0100', '03000000', '4
 const TUNNEL = `${header('34000000', '1000')} ${info('0003', '04000000', 'c1000000')} ${name('74756e3000')} 000000 0800 0100 c6336401`
 const DONE = `${header('14000000', '0300')} 00000000`
 
-const ETHERNET: Link = {
-  index: 2,
-  name: 'eth0',
-  mac: '02:00:00:00:00:01',
-  up: true,
-  carrier: true,
-  broadcast: true,
-  noArp: false,
-  mtu: 0,
-  multicast: true,
-  hasMaster: false,
-  master: null,
-  linkLocal: null,
-  addresses: [],
-}
+const ETHERNET = buildLink({ mtu: 0 })
 
 /** rtattr: length, type, value, padding. */
 const attribute = (type: number, hex: string) => {

@@ -5,26 +5,14 @@ import { test } from 'node:test'
 import type { Link } from '../../src/lib/net.ts'
 import { runTestsInNamespace } from '../lab/wire-namespace.ts'
 import { SimClock } from '../sim/clock.ts'
+import { buildLink } from '../sim/link-builder.ts'
 import { SimReflex } from '../sim/neighbor-reflex.ts'
 import { SimLinks } from '../sim/wire.ts'
 import { ndpContract } from './net-ndp-suite.ts'
 import { netContract, type Wire } from './net-suite.ts'
 
-const link = (index: number, up = true, linkLocal: string | null = null): Link => ({
-  index,
-  name: `near${index}`,
-  mac: `02:00:00:00:00:0${index}`,
-  up,
-  carrier: up,
-  broadcast: true,
-  noArp: false,
-  mtu: 1500,
-  multicast: true,
-  hasMaster: false,
-  master: null,
-  linkLocal,
-  addresses: [],
-})
+const link = (index: number, up = true, linkLocal: string | null = null): Link =>
+  buildLink({ index, name: `near${index}`, mac: `02:00:00:00:00:0${index}`, up, carrier: up, linkLocal })
 const BRIDGE = 9
 
 async function open(linkLocal: string | null): Promise<Wire> {

@@ -29,6 +29,7 @@ import { Speaker } from '../../src/programs/speaker/speaker.ts'
 import { readStatus } from '../../src/programs/speaker/status/service-status.ts'
 import { BGP_STATUS, L2_STATUS } from '../../src/programs/speaker/status/status-forms.ts'
 import { NAMESPACE } from '../model/objects.ts'
+import { buildLink } from '../sim/link-builder.ts'
 import { MemoryObjects } from '../sim/memory-objects.ts'
 import { SimReflex } from '../sim/neighbor-reflex.ts'
 import { SimLinks } from '../sim/wire.ts'
@@ -45,7 +46,6 @@ const LONGEST_MESSAGE = 1000
 const trimmers = new Map(WORLD.map(({ resource }) => [resource, new Trimmer(resource)]))
 const trim = ({ resource, raw }: Stored): KubeObject | null => trimmers.get(resource)?.trim(raw) ?? null
 
-const LINK = { index: 2, name: 'eth0', mac: '02:00:00:00:00:01', up: true, carrier: true, broadcast: true }
 const lines: string[] = []
 const log = createLog('warn', (line) => lines.push(line))
 const clock = { ...systemClock, after: (_delayMs: number, fire: () => void) => systemClock.after(0, fire) }
@@ -71,18 +71,7 @@ class Cluster {
     this.controller = new Controller({ ...common, source: forController, sink: forController, clock })
     const responder = new Responder({
       reflex: new SimReflex(),
-      links: new SimLinks([
-        {
-          ...LINK,
-          noArp: false,
-          mtu: 1500,
-          multicast: true,
-          hasMaster: false,
-          master: null,
-          linkLocal: null,
-          addresses: [],
-        },
-      ]),
+      links: new SimLinks([buildLink()]),
       clock: { ...systemClock, after: () => ({ cancel() {} }) },
       log,
       excludeInterfaces: [],

@@ -18,6 +18,7 @@ import { Speaker } from '../../src/programs/speaker/speaker.ts'
 import { type BgpAnswer, bgpAnswerOf } from '../../src/programs/speaker/status/status-forms.ts'
 import * as objects from '../model/objects.ts'
 import { SimBfdReflex } from '../sim/bfd-reflex.ts'
+import { buildLink } from '../sim/link-builder.ts'
 import { MemoryObjects } from '../sim/memory-objects.ts'
 import { SimReflex } from '../sim/neighbor-reflex.ts'
 import { SimNetwork } from '../sim/network.ts'
@@ -39,24 +40,14 @@ export const THEIR_ASN = 64_600
 export const GSHUT = 0xffff_0000
 export const DRAIN_MS = 3000
 
-export const ETH0: Link = {
-  index: 2,
-  name: 'eth0',
+export const ETH0 = buildLink({
   mac: '02:00:00:00:00:11',
-  up: true,
-  carrier: true,
-  broadcast: true,
-  noArp: false,
-  mtu: 1500,
-  multicast: true,
-  hasMaster: false,
-  master: null,
   linkLocal: NODE_LOCAL,
   addresses: [
     { address: NODE, prefixBits: 24 },
     { address: NODE_SIX, prefixBits: 64 },
   ],
-}
+})
 
 /** A BGPPeer of the router at TOR, unless told otherwise. */
 export const torPeer = (spec: object = {}, name = 'tor'): KubeObject =>

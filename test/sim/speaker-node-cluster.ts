@@ -6,6 +6,7 @@ import type { Link } from '../../src/lib/net.ts'
 import type { KubeObject } from '../../src/lib/object.ts'
 import type { RingConfig } from '../../src/programs/speaker/ring/ring-config.ts'
 import { SimClock } from './clock.ts'
+import { buildLink } from './link-builder.ts'
 import { MemoryObjects } from './memory-objects.ts'
 import { SimNetwork } from './network.ts'
 import { SpeakerNode, type SpeakerNodeOptions } from './speaker-node.ts'
@@ -312,24 +313,12 @@ function addresses(nodes: readonly SpeakerNode[]): string[] {
 export function linkOf(node: number, sketch: LinkSketch, at: number): Link {
   const [high, low] = [node + 1, at + 1].map((number) => number.toString(16).padStart(2, '0'))
   const mac = `02:00:00:00:${high}:${low}`
-  const flags = {
-    up: true,
-    carrier: true,
-    broadcast: true,
-    noArp: false,
-    mtu: 1500,
-    multicast: true,
-    hasMaster: false,
-    master: null,
-  }
-  return {
+  return buildLink({
     index: at + 2,
     mac,
-    ...flags,
-    linkLocal: null,
     addresses: [{ address: addressOf(node), prefixBits: 24 }],
     ...(typeof sketch === 'string' ? { name: sketch } : sketch),
-  }
+  })
 }
 
 function object(apiVersion: string, kind: string, name: string, rest: object): KubeObject {

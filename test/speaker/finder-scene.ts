@@ -3,31 +3,17 @@
 import { Responder } from '../../src/l2/responder.ts'
 import { type Clock, systemClock } from '../../src/lib/clock.ts'
 import { createLog } from '../../src/lib/log.ts'
-import type { Link } from '../../src/lib/net.ts'
 import type { KubeObject } from '../../src/lib/object.ts'
 import { Finder, type FinderOptions } from '../../src/programs/speaker/connections/finder.ts'
 import { createForwardingHooks } from '../../src/programs/speaker/connections/forwarding-hooks.ts'
 import { Speaker } from '../../src/programs/speaker/speaker.ts'
 import { l2, NAMESPACE, node, pool } from '../model/objects.ts'
+import { buildLink } from '../sim/link-builder.ts'
 import { MemoryObjects } from '../sim/memory-objects.ts'
 import { SimReflex } from '../sim/neighbor-reflex.ts'
 import { SimLinks } from '../sim/wire.ts'
 
-export const UPLINK: Link = {
-  index: 2,
-  name: 'eth0',
-  mac: '02:00:00:00:00:01',
-  up: true,
-  carrier: true,
-  broadcast: true,
-  noArp: false,
-  mtu: 1500,
-  multicast: true,
-  hasMaster: false,
-  master: null,
-  linkLocal: null,
-  addresses: [{ address: '192.168.1.1', prefixBits: 24 }],
-}
+export const UPLINK = buildLink({ addresses: [{ address: '192.168.1.1', prefixBits: 24 }] })
 
 /** The Service `default/web-N` with policy Local and its EndpointSlice, with a Pod on each of these nodes. */
 export function served(number: number, nodes: readonly number[]): readonly [KubeObject, KubeObject] {

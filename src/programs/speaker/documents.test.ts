@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { core, l2, node, pool } from '../../../test/model/objects.ts'
+import { buildLink } from '../../../test/sim/link-builder.ts'
 import { MemoryObjects } from '../../../test/sim/memory-objects.ts'
 import { SimReflex } from '../../../test/sim/neighbor-reflex.ts'
 import { SimLinks } from '../../../test/sim/wire.ts'
@@ -10,7 +11,6 @@ import { Responder } from '../../l2/responder.ts'
 import { systemClock } from '../../lib/clock.ts'
 import { createLog } from '../../lib/log.ts'
 import { Metrics } from '../../lib/metrics.ts'
-import type { Link } from '../../lib/net.ts'
 import { registerClientMetrics } from '../daemon/client-metrics.ts'
 import { jsonPieces } from '../listeners/documents.ts'
 import { History } from '../listeners/history.ts'
@@ -20,21 +20,7 @@ import { membersDocument } from './ring/members-document.ts'
 import type { PeerReadings } from './routers/peers-readings.ts'
 import { Speaker } from './speaker.ts'
 
-const LINK: Link = {
-  index: 2,
-  name: 'eth0',
-  mac: '02:00:00:00:00:01',
-  up: true,
-  carrier: true,
-  broadcast: true,
-  noArp: false,
-  mtu: 1500,
-  multicast: true,
-  hasMaster: false,
-  master: null,
-  linkLocal: null,
-  addresses: [],
-}
+const LINK = buildLink()
 
 const service = (name: string, ip: string) => {
   const spec = { type: 'LoadBalancer', ports: [{ port: 80 }] }

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { buildLink } from '../../../test/sim/link-builder.ts'
 import { MemoryObjects } from '../../../test/sim/memory-objects.ts'
 import { SimReflex } from '../../../test/sim/neighbor-reflex.ts'
 import { SimLinks } from '../../../test/sim/wire.ts'
@@ -40,10 +41,7 @@ const WORLD = [
   // iris2 wins MetalLB's election for this address.
   service('web', '10.20.30.1'),
 ]
-const LINK = { index: 2, name: 'eth0', mac: '02:00:00:00:00:01', up: true, carrier: true, broadcast: true } as const
-const LINKS = new SimLinks([
-  { ...LINK, noArp: false, mtu: 1500, multicast: true, hasMaster: false, master: null, linkLocal: null, addresses: [] },
-])
+const LINKS = new SimLinks([buildLink()])
 
 const settle = async () => {
   for (let turn = 0; turn < 4; turn++) await new Promise(setImmediate)

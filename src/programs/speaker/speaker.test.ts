@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { buildLink } from '../../../test/sim/link-builder.ts'
 import { MemoryObjects } from '../../../test/sim/memory-objects.ts'
 import { SimReflex } from '../../../test/sim/neighbor-reflex.ts'
 import { SimLinks } from '../../../test/sim/wire.ts'
 import { Responder } from '../../l2/responder.ts'
 import { systemClock } from '../../lib/clock.ts'
 import { createLog } from '../../lib/log.ts'
-import type { Link } from '../../lib/net.ts'
 import type { KubeObject, ObjectSource } from '../../lib/object.ts'
 import { Speaker } from './speaker.ts'
 
@@ -35,21 +35,7 @@ const service = (ip: string, spec: object = {}): KubeObject =>
 
 /** iris2 wins MetalLB's election for 10.20.30.1, and iris1 for 10.20.30.2. */
 const WORLD = [POOL, ADVERTISEMENT, node('iris1'), node('iris2'), slice('iris1')]
-const LINK: Link = {
-  index: 2,
-  name: 'eth0',
-  mac: '02:00:00:00:00:01',
-  up: true,
-  carrier: true,
-  broadcast: true,
-  noArp: false,
-  mtu: 1500,
-  multicast: true,
-  hasMaster: false,
-  master: null,
-  linkLocal: null,
-  addresses: [],
-}
+const LINK = buildLink()
 
 async function rig(name: string, ...objects: readonly KubeObject[]) {
   const api = new MemoryObjects()

@@ -2,26 +2,14 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { bgp, l2, load, node, pool } from '../../../../test/model/objects.ts'
+import { buildLink } from '../../../../test/sim/link-builder.ts'
 import { sentenceFor } from '../../../advice/finding.ts'
 import type { Link } from '../../../lib/net.ts'
 import type { KubeObject } from '../../../lib/object.ts'
 import { type Companion, type NodeScene, nodeFindings } from './node-findings.ts'
 
-const link = (name: string, address: string, mtu = 1500): Link => ({
-  index: 2,
-  name,
-  mac: '02:00:00:00:00:01',
-  up: true,
-  carrier: true,
-  broadcast: true,
-  noArp: false,
-  mtu,
-  multicast: true,
-  hasMaster: false,
-  master: null,
-  linkLocal: null,
-  addresses: [{ address, prefixBits: 24 }],
-})
+const link = (name: string, address: string, mtu = 1500): Link =>
+  buildLink({ name, mtu, addresses: [{ address, prefixBits: 24 }] })
 const ETH0 = link('eth0', '192.168.1.11')
 const ETH1 = link('eth1', '10.0.5.11')
 

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { peer } from '../../../../test/plan/sample-world.ts'
+import { buildLink } from '../../../../test/sim/link-builder.ts'
 import { SimLinks } from '../../../../test/sim/wire.ts'
 import type { BfdNeed } from '../../../bfd/sessions.ts'
 import { type Ip, parseIp } from '../../../lib/ip.ts'
@@ -22,16 +23,11 @@ const PROFILE: BfdProfile = {
   passiveMode: false,
   strictStart: false,
 }
-const kind = { mac: null, up: true, carrier: true, broadcast: true, noArp: false, mtu: 1500, multicast: true }
-const member = { hasMaster: false, master: null }
-const ETH0: Link = {
-  ...kind,
-  ...member,
-  index: 2,
-  name: 'eth0',
+const ETH0 = buildLink({
+  mac: null,
   linkLocal: 'fe80::5',
   addresses: [{ address: '192.168.1.10', prefixBits: 24 }],
-}
+})
 const RED: Link = { ...ETH0, index: 7, name: 'red', linkLocal: null, addresses: [] }
 const IN_RED: Link = { ...ETH0, index: 8, name: 'eth8', hasMaster: true, master: 7 }
 const need = (fields: Partial<Peer> = {}, near: Partial<Near> = {}, profile: Partial<BfdProfile> = {}) => {

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { node, peer } from '../../../../test/plan/sample-world.ts'
+import { buildLink } from '../../../../test/sim/link-builder.ts'
 import { SimLinks } from '../../../../test/sim/wire.ts'
 import { formatIp, type Ip, parseIp } from '../../../lib/ip.ts'
 import type { Link } from '../../../lib/net.ts'
@@ -16,8 +17,7 @@ function link(name: string, linkLocal: string | null, ...prefixes: readonly stri
     const [address = '', bits] = text.split('/')
     return { address, prefixBits: Number(bits) }
   })
-  const kind = { mac: null, up: true, carrier: true, broadcast: true, noArp: false, mtu: 1500, multicast: true }
-  return { index: 1, name, ...kind, hasMaster: false, master: null, linkLocal, addresses }
+  return buildLink({ index: 1, name, mac: null, linkLocal, addresses })
 }
 
 const LO = link('lo', null, '127.0.0.1/8', '::1/128')

@@ -2,28 +2,14 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { peer } from '../../../../test/plan/sample-world.ts'
+import { buildLink } from '../../../../test/sim/link-builder.ts'
 import type { PeerSetup } from '../../../bgp/peer-setup.ts'
 import { type Ip, parseIp } from '../../../lib/ip.ts'
-import type { Link } from '../../../lib/net.ts'
 import type { Peer } from '../../../model/peer.ts'
 import { peerSetup, type SetupContext } from './peer-setups.ts'
 
 const ip = (text: string): Ip => parseIp(text) ?? assert.fail(text)
-const ETH0: Link = {
-  index: 2,
-  name: 'eth0',
-  mac: null,
-  up: true,
-  carrier: true,
-  broadcast: true,
-  noArp: false,
-  mtu: 1500,
-  multicast: true,
-  hasMaster: false,
-  master: null,
-  linkLocal: 'fe80::5',
-  addresses: [{ address: '192.168.1.10', prefixBits: 24 }],
-}
+const ETH0 = buildLink({ mac: null, linkLocal: 'fe80::5', addresses: [{ address: '192.168.1.10', prefixBits: 24 }] })
 const AROUND: SetupContext = {
   node: 'n1',
   routerId: 7,

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { buildLink } from '../../../../test/sim/link-builder.ts'
 import type { Link } from '../../../lib/net.ts'
 import type { ForeignConnection } from '../../../lib/peer-sockets.ts'
 import { findConflict, type SessionEndpoints } from './session-conflict.ts'
 
-const ETHERNET = { mac: null, up: true, carrier: true, broadcast: true, noArp: false, mtu: 1500, multicast: true }
 const createLink = (index: number, name: string, fields: Partial<Link> = {}): Link => {
-  return { ...ETHERNET, index, name, hasMaster: false, master: null, linkLocal: null, addresses: [], ...fields }
+  return buildLink({ index, name, mac: null, ...fields })
 }
 const [ETH0, ETH1, RED, IN_RED] = [2, 3, 7, 8]
 const LINKS = [
