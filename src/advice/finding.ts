@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Something in the cluster that has to be mended, and what mends it: the one type for all who find and all who show. */
+
+import type { Diagnostic } from '../lib/diagnostic.ts'
 import type { Problem } from '../lib/problem.ts'
 
 export type Remedy = Readonly<{
@@ -9,10 +11,9 @@ export type Remedy = Readonly<{
   fix: string
 }>
 
-export type Finding = Remedy &
+export type Finding = Diagnostic &
+  Remedy &
   Readonly<{
-    /** Explained in docs/errors.md. */
-    code: string
     severity: Problem['severity']
     /** The objects that it is about, each as kind and name: `Service shop/web`, `Node node-1`, `BGPPeer tor`. */
     concerns?: readonly string[]

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What is wrong with a member of a GlobalService, for its status. */
+
+import type { Diagnostic } from '../lib/diagnostic.ts'
 import { formatIp, type Ip, sameIp } from '../lib/ip.ts'
 import { list } from '../model/wording.ts'
 import type { GlobalService } from './global-service.ts'
@@ -26,7 +28,7 @@ export const MEMBER_CODES = [
   'clocksDiffer',
 ] as const
 export type MemberCode = (typeof MEMBER_CODES)[number]
-export type MemberProblem = Readonly<{ code: MemberCode; message: string }>
+export type MemberProblem = Diagnostic<MemberCode>
 
 /** The Service of our own cluster that belongs to a GlobalService. */
 export type OwnMember = Readonly<{
@@ -35,7 +37,7 @@ export type OwnMember = Readonly<{
   /** Addresses that it has. */
   ips: readonly Ip[]
   /** Why the controller gives it no address, or another one than it asks for; null: it does. */
-  refusal: Readonly<{ code: string; message: string }> | null
+  refusal: Diagnostic | null
   /** Why no node announces it, unless this cluster has withdrawn it; null: one does. */
   silence: string | null
   /** Where others probe it. */

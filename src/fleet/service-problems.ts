@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What is wrong with a valid GlobalService as a whole, mostly with its names and balancers. */
+
+import type { Diagnostic } from '../lib/diagnostic.ts'
 import type { GlobalService } from './global-service.ts'
 
 /** docs/errors.md explains each code. */
@@ -18,7 +20,7 @@ export const SERVICE_CODES = [
   'failbackWithoutWitness',
 ] as const
 export type ServiceCode = (typeof SERVICE_CODES)[number]
-export type ServiceProblem = Readonly<{ code: ServiceCode; message: string }>
+export type ServiceProblem = Diagnostic<ServiceCode>
 
 type Setup = Readonly<{ service: GlobalService; members: readonly string[]; hasWitness: boolean }>
 

@@ -5,6 +5,7 @@
  * smallest change that would help, if there is one.
  */
 
+import type { Diagnostic } from '../lib/diagnostic.ts'
 import { type Family, formatIp, type Ip } from '../lib/ip.ts'
 import { describeService, describeServices, isVisibleTo } from '../model/tenancy.ts'
 import { alternatives, join, list, quote } from '../model/wording.ts'
@@ -49,7 +50,7 @@ export const REFUSAL_CODES = [
 
 export type RefusalCode = (typeof REFUSAL_CODES)[number]
 /** `awaited`: the addresses that the Service would have if no speaker had reported a gateway or the like. */
-export type Refusal = Readonly<{ code: RefusalCode; message: string; awaited?: readonly string[] }>
+export type Refusal = Diagnostic<RefusalCode> & Readonly<{ awaited?: readonly string[] }>
 
 export const FAMILY_NAME: Readonly<Record<Family, string>> = { ipv4: 'IPv4', ipv6: 'IPv6' }
 const POOL_ANNOTATION = 'annotation metallb.io/address-pool'

@@ -1,23 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
+import type { Diagnostic } from './diagnostic.ts'
+
 /** A user's mistake, as a value for the log, the webhook, ConfigurationState, `check` and `simulate`. */
 export type ObjectRef = Readonly<{ kind: string; namespace: string; name: string }>
 
-export type Problem = Readonly<{
-  severity: 'error' | 'warning'
-  object: ObjectRef
-  /** Path of the wrong field as a user would write it (`spec.addresses[1]`); '' if there is none. */
-  field: string
-  /** Stable; docs/errors.md explains each code. */
-  code: string
-  /** One sentence, with both sides of a conflict and what to do. */
-  message: string
-  /** Whether a missing object may still solve it (an alias, a Secret, a profile). */
-  transient: boolean
-  /** Place of the field, known for objects from files. `line` and `column` count from 1. */
-  file?: string
-  line?: number
-  column?: number
-}>
+export type Problem = Diagnostic &
+  Readonly<{
+    severity: 'error' | 'warning'
+    object: ObjectRef
+    /** Path of the wrong field as a user would write it (`spec.addresses[1]`); '' if there is none. */
+    field: string
+    /** Whether a missing object may still solve it (an alias, a Secret, a profile). */
+    transient: boolean
+    /** Place of the field, known for objects from files. `line` and `column` count from 1. */
+    file?: string
+    line?: number
+    column?: number
+  }>
 
 /** Returns a problem that concerns no object, or one that has no readable name. */
 export function generalProblem(severity: Problem['severity'], code: string, message: string): Problem {

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Problems with a file, or with an object in it, that do not concern its meaning. docs/errors.md explains each one. */
+import type { Diagnostic } from '../lib/diagnostic.ts'
 export const MANIFEST_CODES = [
   'duplicateKey',
   'duplicateObject',
@@ -22,9 +23,4 @@ export const MANIFEST_CODES = [
 export type ManifestCode = (typeof MANIFEST_CODES)[number]
 
 /** A Problem without its file; `offset` counts characters from the start of the text in which it was found. */
-export type TextFlaw = Readonly<{
-  severity: 'error' | 'warning'
-  code: ManifestCode
-  message: string
-  offset: number
-}>
+export type TextFlaw = Diagnostic<ManifestCode> & Readonly<{ severity: 'error' | 'warning'; offset: number }>

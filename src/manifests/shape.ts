@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks what every Kubernetes object must have: apiVersion, kind and metadata. */
+
+import type { Diagnostic } from '../lib/diagnostic.ts'
 import type { KubeObject, ObjectMeta } from '../lib/object.ts'
 import type { ObjectRef } from '../lib/problem.ts'
 import { type Fields, isRecord, textsOf } from '../lib/unchecked.ts'
@@ -7,7 +9,7 @@ import type { ManifestCode } from './codes.ts'
 import { isClusterScoped, isMetallb, isOurs } from './kinds.ts'
 import { quoted } from './text.ts'
 
-export type Misshapen = Readonly<{ object: ObjectRef; field: string; code: ManifestCode; message: string }>
+export type Misshapen = Diagnostic<ManifestCode> & Readonly<{ object: ObjectRef; field: string }>
 export type Shaped = Readonly<{ ok: true; object: KubeObject }> | Readonly<{ ok: false; flaw: Misshapen }>
 
 /** `namespace`: the one of metallb.io objects that name none. */

@@ -1,4 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
+
+import type { Diagnostic } from '../lib/diagnostic.ts'
 import { formatIp, parseIp } from '../lib/ip.ts'
 import type { KubeObject } from '../lib/object.ts'
 import { formatCidr, parseCidr, rangeOf, widestIn } from '../lib/prefix.ts'
@@ -15,7 +17,7 @@ import { quote } from './wording.ts'
 /** `positions[i]` is the index of blocks[i] in spec.addresses: invalid entries are missing from `blocks`. */
 export type ParsedPool = Readonly<{ pool: Pool; positions: readonly number[] }>
 
-type Flaw = Readonly<{ code: ModelCode; message: string }>
+type Flaw = Diagnostic<ModelCode>
 
 /** Reads an IPAddressPool. `namespaces` has the labels of all Namespaces by name, and null for labels that are unknown. */
 export function parsePool(

@@ -4,6 +4,7 @@
 import type { MemberCode } from '../../fleet/problems.ts'
 import type { RefusalCode } from '../../ipam/refusal.ts'
 import type { Taken } from '../../ipam/taken.ts'
+import type { Diagnostic } from '../../lib/diagnostic.ts'
 import { type KubeObject, refOf } from '../../lib/object.ts'
 import type { Range } from '../../lib/prefix.ts'
 import type { Problem } from '../../lib/problem.ts'
@@ -36,7 +37,7 @@ export type CheckRule = (subject: Subject) => Iterable<Problem>
 /** A code that only `check` uses, or one that has the same meaning elsewhere. */
 export type WarningCode = CheckCode | RefusalCode | MemberCode
 
-export type WarningWords = Readonly<{ field: string; code: WarningCode; message: string }>
+export type WarningWords = Diagnostic<WarningCode> & Readonly<{ field: string }>
 
 /** Returns a warning about an object. `field` is its path as a user would write it. */
 export function warning(object: KubeObject, words: WarningWords): Problem {
