@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The timers of a session: their names, their durations, and which ones have jitter. */
+import { computeBackoffMs } from '../lib/backoff.ts'
 
 export const TIMERS = [
   'connectRetry',
@@ -69,14 +70,10 @@ export function jitteredMs(timer: TimerName, ms: number, chance: number): number
 
 /** The pause after the `failures`-th end in a row: 0, then 1, 2, 4 … seconds (§8.1.1, DampPeerOscillations). */
 export function idleHoldMs(failures: number): number {
-  return failures <= 1 ? 0 : doubled(failures - 2, MOST_IDLE_MS)
+  return failures <= 1 ? 0 : computeBackoffMs(failures - 2, { initialMs: FIRST_PAUSE_MS, maxMs: MOST_IDLE_MS })
 }
 
 /** The pause after the `failures`-th unanswered dial in a row: 1, 2, 4 … seconds, or always `connectMs` if set. */
 export function connectRetryMs(failures: number, connectMs: number | null): number {
-  return connectMs ?? doubled(failures - 1, MOST_RETRY_MS)
-}
-
-function doubled(times: number, mostMs: number): number {
-  return Math.min(FIRST_PAUSE_MS * 2 ** Math.max(times, 0), mostMs)
+  return connectMs ?? computeBackoffMs(failures - 1, { initialMs: FIRST_PAUSE_MS, maxMs: MOST_RETRY_MS })
 }

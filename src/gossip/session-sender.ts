@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Sends by UDP: messages with as much queued news as fits in the packet, rounds of gossip, and urgent news. */
+
+import { countTokens, type TokenBucket } from '../lib/rate-limit.ts'
 import type { Datagrams } from '../lib/sockets.ts'
 import { Broadcasts, retransmitLimit } from './broadcasts.ts'
 import { encodeMessage } from './codec.ts'
@@ -41,8 +43,7 @@ export class Sender {
   readonly #urgent = new Map<string, { bytes: Uint8Array; repeats: number }>()
   /** The last datagram. A round of gossip mostly tells all its members the same, and sealing costs more than sending. */
   #last: Readonly<{ messages: readonly Uint8Array[]; crc: boolean; sealed: Uint8Array }> | undefined
-  #allowance = BURST_PACKETS
-  #allowanceAtMs = 0
+  #urgentBucket: TokenBucket | undefined
 
   constructor(options: SenderOptions) {
     this.#options = options
@@ -108,17 +109,15 @@ export class Sender {
 
   #atOnce(about: string, bytes: Uint8Array, nowMs: number): number {
     const { members, random } = this.#options
-    this.#allowance += ((nowMs - this.#allowanceAtMs) * PACKETS_PER_SECOND) / 1000
-    this.#allowance = Math.min(this.#allowance, BURST_PACKETS)
-    this.#allowanceAtMs = nowMs
-    const most = Math.min(MOST_TOLD_AT_ONCE, Math.floor(this.#allowance))
+    const tokens = countTokens(this.#urgentBucket, { burst: BURST_PACKETS, refillMs: 1000 / PACKETS_PER_SECOND }, nowMs)
+    const most = Math.min(MOST_TOLD_AT_ONCE, Math.floor(tokens))
     const living = members.pick(most, random, (member) => !isDeadOrLeft(member))
     // Dead members may only have been cut off. The member that the news is about has to hear it, too.
     const isToHear = (member: Member): boolean =>
       member.state === 'dead' || (member.name === about && isDeadOrLeft(member))
     const lost = members.pick(most - living.length, random, isToHear)
     for (const to of [...living, ...lost]) this.#packet(to, [bytes])
-    this.#allowance -= living.length + lost.length
+    this.#urgentBucket = { tokens: tokens - (living.length + lost.length), atMs: nowMs }
     return living.length
   }
 

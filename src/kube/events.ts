@@ -6,6 +6,7 @@
 import { randomBytes } from 'node:crypto'
 import type { Clock } from '../lib/clock.ts'
 import { type EventWrite, keyOfRef } from '../lib/object.ts'
+import { countTokens, type TokenBucket } from '../lib/rate-limit.ts'
 import { remember } from '../lib/remember.ts'
 import { hasCode, type KubeRequest, MERGE_PATCH } from './api.ts'
 import { EVENTS, pathOf } from './resource.ts'
@@ -44,13 +45,12 @@ export type RecorderOptions = Readonly<{
 }>
 
 type Told = Readonly<{ name: string; namespace: string; count: number }>
-type Allowance = Readonly<{ left: number; atMs: number }>
 
 /** Writes Events about objects. */
 export class EventRecorder {
   readonly #options: RecorderOptions
   readonly #told = new Map<string, Told>()
-  readonly #allowances = new Map<string, Allowance>()
+  readonly #allowances = new Map<string, TokenBucket>()
 
   constructor(options: RecorderOptions) {
     this.#options = options
@@ -123,11 +123,11 @@ export class EventRecorder {
   /** Number of Events about this object that are allowed now. */
   #allowanceOf({ object }: EventWrite): number {
     const before = this.#allowances.get(keyOfRef(object))
-    return before ? Math.min(BURST, before.left + (this.#options.clock.monotonicMs() - before.atMs) / REFILL_MS) : BURST
+    return countTokens(before, { burst: BURST, refillMs: REFILL_MS }, this.#options.clock.monotonicMs())
   }
 
   #spend({ object }: EventWrite, left: number): void {
-    const value = { left: left - 1, atMs: this.#options.clock.monotonicMs() }
+    const value = { tokens: left - 1, atMs: this.#options.clock.monotonicMs() }
     remember(this.#allowances, { key: keyOfRef(object), value, most: WATCHED })
   }
 

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-
-/** With everything else in a turn, this stays below the 20 ms that timers and sockets may be delayed. */
-const SLICE_MS = 8
+import { computeTimeSliceDeadline } from '../lib/time-slice.ts'
 
 /**
  * Divides long work of several promises, so that all of it together takes one slice of each turn of the event loop. A
@@ -25,7 +23,7 @@ export class Slices {
 
   #beginTurn(): void {
     this.#turning = true
-    this.#endMs = performance.now() + SLICE_MS
+    this.#endMs = computeTimeSliceDeadline()
     setImmediate(() => {
       this.#turning = false
       const next = this.#resting.shift()

@@ -2,11 +2,11 @@
 /**
  * Runs work at most once per turn of the event loop, however often it is requested, and divides it into slices.
  *
- * The work is a generator that yields wherever it may be interrupted. After SLICE_MS it continues in the next turn, so
+ * The work is a generator that yields wherever it may be interrupted. After a slice it continues in the next turn, so
  * that timers and sockets wait no longer than that (the limit of this project is 20 ms). A poke during the work starts
  * it again afterwards.
  */
-const SLICE_MS = 8
+import { computeTimeSliceDeadline } from './time-slice.ts'
 
 export class Loop {
   readonly #work: () => Generator<void>
@@ -54,7 +54,7 @@ export class Loop {
       this.#poked = false
       this.#running = this.#work()
     }
-    const end = performance.now() + SLICE_MS
+    const end = computeTimeSliceDeadline()
     while (performance.now() < end) {
       if (this.#running.next().done === true) {
         this.#running = null

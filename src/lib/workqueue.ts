@@ -4,6 +4,8 @@
  * again. After a Fault, a key is retried after a growing pause with jitter. Tenants are served round-robin (fair-share.ts), so
  * the backlog of one namespace does not delay another. For that to hold, `work` must not loop while its key keeps changing.
  */
+
+import { applyJitter, computeBackoffMs } from './backoff.ts'
 import type { Clock, Timer } from './clock.ts'
 import { FairQueue, getTenant } from './fair-share.ts'
 import { Fault } from './fault.ts'
@@ -106,8 +108,8 @@ export class WorkQueue {
   #pause(key: string, fault: Error): void {
     const before = this.#faults.get(key) ?? 0
     this.#faults.set(key, before + 1)
-    const longest = Math.min(LONGEST_PAUSE_MS, FIRST_PAUSE_MS * 2 ** before)
-    const retryMs = longest * (0.5 + this.#options.random() / 2)
+    const longest = computeBackoffMs(before, { initialMs: FIRST_PAUSE_MS, maxMs: LONGEST_PAUSE_MS })
+    const retryMs = applyJitter(longest, this.#options.random())
     this.#options.onFault(key, fault, retryMs)
     const again = this.#options.clock.after(retryMs, () => {
       this.#pauses.delete(key)

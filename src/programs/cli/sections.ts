@@ -37,6 +37,6 @@ export function screenWith(headline: string, sections: readonly ScreenSection[],
 }
 
 /** `1 warning`, `2 warnings`. */
-export function count(number: number, what: string): string {
-  return `${number} ${what}${number === 1 ? '' : what.endsWith('s') ? 'es' : 's'}`
+export function count(number: number, what: string, plural = `${what}${what.endsWith('s') ? 'es' : 's'}`): string {
+  return `${number} ${number === 1 ? what : plural}`
 }

@@ -9,6 +9,7 @@ import type { ScreenFlags } from '../asking-flags.ts'
 import { EXIT, json, type Printout } from '../exit.ts'
 import { itemLines, itemOf } from '../finding-text.ts'
 import { type Layout, show, terminalLayout, wrapped } from '../layout.ts'
+import { count } from '../sections.ts'
 
 const INDENT = 6
 const MORE_ABOUT_SERVICES = 'metallb explain service NAMESPACE/NAME finds the smallest change that helps.'
@@ -41,10 +42,6 @@ function sumOf(found: number, unknown: number): string {
   const mended = found === 0 ? 'Nothing has to be mended' : `${count(found, 'thing has', 'things have')} to be mended`
   const rest = unknown === 0 ? '' : `; ${count(unknown, 'check was', 'checks were')} not possible`
   return `${mended}${rest}.`
-}
-
-function count(number: number, one: string, many: string): string {
-  return `${number} ${number === 1 ? one : many}`
 }
 
 /** `shown` has the findings that an earlier check has printed, and gets those of this one. */

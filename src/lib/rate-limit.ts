@@ -1,0 +1,13 @@
+// SPDX-License-Identifier: Apache-2.0
+/** A token bucket rate limit. Callers store the bucket and pass in the time, so it can be used without a clock. */
+
+/** A bucket holds at most `burst` tokens, and gains one token every `refillMs` milliseconds. */
+export type RateLimit = Readonly<{ burst: number; refillMs: number }>
+
+/** The number of tokens, possibly fractional, that a bucket held at `atMs` on a monotonic clock. */
+export type TokenBucket = Readonly<{ tokens: number; atMs: number }>
+
+/** Returns the number of tokens, possibly fractional, in a bucket at `nowMs`. An unused (undefined) bucket is full. */
+export function countTokens(bucket: TokenBucket | undefined, { burst, refillMs }: RateLimit, nowMs: number): number {
+  return bucket ? Math.min(burst, bucket.tokens + (nowMs - bucket.atMs) / refillMs) : burst
+}
