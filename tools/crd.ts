@@ -44,7 +44,7 @@ export function readCrds(root: string): CrdVersion[] {
 
 /** What `Structural` holds. A word that is not here would be in the CRD and silently not be checked offline. */
 const WORDS = new Set(
-  'type description properties additionalProperties required items default nullable enum format minimum maximum minItems minLength maxLength pattern'.split(
+  'type description properties additionalProperties required items default nullable enum format minimum maximum minItems maxItems minLength maxLength pattern'.split(
     ' ',
   ),
 )

@@ -1080,6 +1080,16 @@ spec:
               node:
                 description: Name of the node.
                 type: string
+              omittedCapabilities:
+                description: The capabilities that the OPEN of an established session
+                  omits because the router rejected them. Each is one of hostname,
+                  extendedMessage, gracefulRestart, routeRefresh, extendedNextHop,
+                  fourOctetAs, ipv4 and ipv6.
+                items:
+                  maxLength: 32
+                  type: string
+                maxItems: 16
+                type: array
               peer:
                 description: Address of the router, or the interface to it. IPv6 addresses
                   are written in full and with dashes, as in the label.
@@ -1239,9 +1249,62 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              drain:
+                description: The result of draining the node. Present once the speaker
+                  has handed over all that other nodes can announce.
+                properties:
+                  bgpServices:
+                    description: The first Services that the node still announces
+                      by BGP, as namespace/name.
+                    items:
+                      maxLength: 127
+                      type: string
+                    maxItems: 100
+                    type: array
+                  id:
+                    description: The value of the annotation metallb.io/drain that
+                      this result is for; empty for a cordon.
+                    maxLength: 1024
+                    type: string
+                  layer2Services:
+                    description: The first Services that the node still announces
+                      on Layer 2, as namespace/name.
+                    items:
+                      maxLength: 127
+                      type: string
+                    maxItems: 100
+                    type: array
+                  memberlistDisabled:
+                    description: True if the speaker runs without memberlist, and
+                      therefore cannot hand over Layer 2 addresses.
+                    type: boolean
+                  remaining:
+                    description: The number of announcements that the node still makes,
+                      one for each Service and protocol.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                type: object
               errorSummary:
                 description: What is wrong, one line for each failing condition.
                 type: string
+              externalHosts:
+                description: Free addresses of pools that answered a probe. A Service
+                  gets one only if no other address of its pool is free.
+                items:
+                  description: One address.
+                  properties:
+                    address:
+                      description: The IP address.
+                      type: string
+                    mac:
+                      description: The MAC address that answers for it.
+                      type: string
+                    node:
+                      description: The Node that has this MAC address, if one is known.
+                      type: string
+                  type: object
+                type: array
               interfaceAddresses:
                 description: Addresses on the interfaces of the node that its Node
                   does not list, such as a virtual IP of the API server. A Service
@@ -1314,23 +1377,6 @@ spec:
                 - Invalid
                 - Unknown
                 type: string
-              strangers:
-                description: Free addresses of pools that answered a probe. A Service
-                  gets one only if no other address of its pool is free.
-                items:
-                  description: One address.
-                  properties:
-                    address:
-                      description: The IP address.
-                      type: string
-                    mac:
-                      description: The MAC address that answers for it.
-                      type: string
-                    node:
-                      description: The Node that has this MAC address, if one is known.
-                      type: string
-                  type: object
-                type: array
             type: object
         type: object
     served: true

@@ -76,6 +76,17 @@ export function featuresOf(capabilities: readonly Capability[]): Feature[] {
   return capabilities.flatMap((one) => names[one.type === 'multiprotocol' ? one.family : one.type] ?? [])
 }
 
+/** Returns the identifiers that `BGPSessionState.status.omittedCapabilities` uses for these features. */
+export function toCapabilityIds(features: readonly Feature[]): readonly string[] {
+  return Object.entries(FEATURES).flatMap(([id, feature]) => (features.includes(feature) ? id : []))
+}
+
+/** Reports whether an OPEN that omits the capabilities with these identifiers is the last fallback, which has none at all. */
+export function omitsAllCapabilities(omittedIds: readonly unknown[]): boolean {
+  const omittedLast: readonly (keyof typeof FEATURES)[] = ['ipv4', 'fourOctetAs']
+  return omittedLast.every((id) => omittedIds.includes(id))
+}
+
 /** Which of our features the offer leaves out. */
 export function leftOutBy({ step, named, shown }: OpenOffer, ours: readonly Feature[]): Feature[] {
   // RFC 4760 §8: an OPEN without families means IPv4, which is of no use to a session of IPv6 alone.

@@ -107,9 +107,3 @@ export function limitsText({ leftOut, lacks }: Pick<SessionView, 'leftOut' | 'la
 export function warningOf(session: SessionView): Readonly<{ warning?: string }> {
   return session.lacks.length === 0 ? {} : { warning: limitsText(session) }
 }
-
-/** Whether this result of `limitsText` is about a session whose OPEN had no capabilities. */
-export function saysBareOpen(text: string): boolean {
-  const [leftOut = ''] = text.split(';')
-  return ['we left out', 'IPv4', '4-octet AS'].every((words) => leftOut.includes(words))
-}

@@ -573,6 +573,14 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
           "node": {
            "type": "string"
           },
+          "omittedCapabilities": {
+           "type": "array",
+           "maxItems": 16,
+           "items": {
+            "type": "string",
+            "maxLength": 32
+           }
+          },
           "peer": {
            "type": "string"
           },
@@ -685,8 +693,58 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
             ]
            }
           },
+          "drain": {
+           "type": "object",
+           "properties": {
+            "bgpServices": {
+             "type": "array",
+             "maxItems": 100,
+             "items": {
+              "type": "string",
+              "maxLength": 127
+             }
+            },
+            "id": {
+             "type": "string",
+             "maxLength": 1024
+            },
+            "layer2Services": {
+             "type": "array",
+             "maxItems": 100,
+             "items": {
+              "type": "string",
+              "maxLength": 127
+             }
+            },
+            "memberlistDisabled": {
+             "type": "boolean"
+            },
+            "remaining": {
+             "type": "integer",
+             "format": "int64",
+             "minimum": 0
+            }
+           }
+          },
           "errorSummary": {
            "type": "string"
+          },
+          "externalHosts": {
+           "type": "array",
+           "items": {
+            "type": "object",
+            "properties": {
+             "address": {
+              "type": "string"
+             },
+             "mac": {
+              "type": "string"
+             },
+             "node": {
+              "type": "string"
+             }
+            }
+           }
           },
           "interfaceAddresses": {
            "type": "array",
@@ -755,23 +813,6 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
             "Invalid",
             "Unknown"
            ]
-          },
-          "strangers": {
-           "type": "array",
-           "items": {
-            "type": "object",
-            "properties": {
-             "address": {
-              "type": "string"
-             },
-             "mac": {
-              "type": "string"
-             },
-             "node": {
-              "type": "string"
-             }
-            }
-           }
           }
          }
         }

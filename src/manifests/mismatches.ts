@@ -41,7 +41,9 @@ function fits(value: unknown, schema: Structural): boolean {
     case 'object':
       return isRecord(value)
     case 'array':
-      return Array.isArray(value) && value.length >= (schema.minItems ?? 0)
+      return (
+        Array.isArray(value) && value.length >= (schema.minItems ?? 0) && value.length <= (schema.maxItems ?? Infinity)
+      )
     case 'string':
       return typeof value === 'string' && isAllowedText(value, schema)
     case 'integer':

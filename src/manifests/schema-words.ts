@@ -29,7 +29,7 @@ export function expected(schema: Structural): string {
     case 'string':
       return expectedString(schema)
     case 'array':
-      return `a list of ${schema.items?.type === 'string' ? 'strings' : 'maps'}${schema.minItems ? ', not empty' : ''}`
+      return `a list of ${schema.items?.type === 'string' ? 'strings' : 'maps'}${schema.minItems ? ', not empty' : ''}${schema.maxItems ? `, at most ${schema.maxItems}` : ''}`
     case 'object':
       if (schema.properties) return `a map with the fields ${Object.keys(schema.properties).join(', ')}`
       return schema.additionalProperties ? 'a map of strings' : 'an empty map'

@@ -21,6 +21,7 @@ export type Structural = Readonly<{
   minimum?: number
   maximum?: number
   minItems?: number
+  maxItems?: number
   minLength?: number
   maxLength?: number
   pattern?: string

@@ -16,7 +16,7 @@ export type KnownNetwork = Readonly<{
 }>
 
 /**
- * A free address of a pool that answered a probe: an entry of `status.strangers`. `node` names the Node that has the MAC
+ * A free address of a pool that answered a probe: an entry of `status.externalHosts`. `node` names the Node that has the MAC
  * address, if the speaker knows one.
  */
 export type Stranger = Readonly<{ address: string; mac: string; node?: string }>
@@ -81,7 +81,7 @@ export function networksIn(status: unknown): readonly KnownNetwork[] {
 
 /** Reads the status of a ConfigurationState. What has another form is left out. */
 export function strangersIn(status: unknown): readonly Stranger[] {
-  return listAt(status, 'strangers')
+  return listAt(status, 'externalHosts')
     .slice(0, MOST_STRANGERS)
     .flatMap((entry) => {
       const [ip, mac, node] = [parseIp(textAt(entry, 'address')), textAt(entry, 'mac'), textAt(entry, 'node')]

@@ -234,6 +234,8 @@ export type BGPSessionStateStatus = Readonly<{
   message?: string
   /** Name of the node. */
   node?: string
+  /** The capabilities that the OPEN of an established session omits because the router rejected them. Each is one of hostname, extendedMessage, gracefulRestart, routeRefresh, extendedNextHop, fourOctetAs, ipv4 and ipv6. */
+  omittedCapabilities?: readonly string[]
   /** Address of the router, or the interface to it. IPv6 addresses are written in full and with dashes, as in the label. */
   peer?: string
   /** VRF of the session; empty for the default one. */
@@ -268,8 +270,30 @@ export type ConfigurationStateStatus = Readonly<{
     /** Which aspect this is. */
     type: string
   }>[]
+  /** The result of draining the node. Present once the speaker has handed over all that other nodes can announce. */
+  drain?: Readonly<{
+    /** The first Services that the node still announces by BGP, as namespace/name. */
+    bgpServices?: readonly string[]
+    /** The value of the annotation metallb.io/drain that this result is for; empty for a cordon. */
+    id?: string
+    /** The first Services that the node still announces on Layer 2, as namespace/name. */
+    layer2Services?: readonly string[]
+    /** True if the speaker runs without memberlist, and therefore cannot hand over Layer 2 addresses. */
+    memberlistDisabled?: boolean
+    /** The number of announcements that the node still makes, one for each Service and protocol. */
+    remaining?: number
+  }>
   /** What is wrong, one line for each failing condition. */
   errorSummary?: string
+  /** Free addresses of pools that answered a probe. A Service gets one only if no other address of its pool is free. */
+  externalHosts?: readonly Readonly<{
+    /** The IP address. */
+    address?: string
+    /** The MAC address that answers for it. */
+    mac?: string
+    /** The Node that has this MAC address, if one is known. */
+    node?: string
+  }>[]
   /** Addresses on the interfaces of the node that its Node does not list, such as a virtual IP of the API server. A Service gets one only if no other address of its pool is free. */
   interfaceAddresses?: readonly Readonly<{
     /** The IP address. */
@@ -296,15 +320,6 @@ export type ConfigurationStateStatus = Readonly<{
   probedPools?: readonly string[]
   /** Valid, Invalid, or Unknown before the first look at the configuration. */
   result?: 'Valid' | 'Invalid' | 'Unknown'
-  /** Free addresses of pools that answered a probe. A Service gets one only if no other address of its pool is free. */
-  strangers?: readonly Readonly<{
-    /** The IP address. */
-    address?: string
-    /** The MAC address that answers for it. */
-    mac?: string
-    /** The Node that has this MAC address, if one is known. */
-    node?: string
-  }>[]
 }>
 
 /** Which clusters serve, and in which order. */

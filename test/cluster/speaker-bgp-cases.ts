@@ -14,7 +14,6 @@ import { createNode, endpointSlice, metallb, pool, service } from '../../lab/clu
 import { type Objects, observed, observedAll } from '../../lab/cluster/observe.ts'
 import type { ClusterProgram } from '../../lab/cluster/program.ts'
 import { REFUSING_MS } from '../../src/bgp/offer.ts'
-import { limitsText } from '../../src/bgp/view.ts'
 import { ip, until } from '../lab/wire-namespace.ts'
 import { install, NODE, startPod } from './installation.ts'
 import { PlainRouter } from './plain-router.ts'
@@ -335,8 +334,8 @@ test('a router takes no capabilities: what another node has found out saves this
   const metadata = { name: 'node-9-old', namespace: 'metallb-system', labels }
   const theirs = { apiVersion: 'metallb.io/v1beta1', kind: 'BGPSessionState', metadata }
   await client.create(theirs)
-  const message = limitsText({ leftOut: ['IPv4', 'route refresh', '4-octet AS'], lacks: [] })
-  await client.patchStatus(theirs, { node: 'node-9', bgpPeer: 'old', bgpStatus: 'Established', message })
+  const omittedCapabilities = ['routeRefresh', 'fourOctetAs', 'ipv4']
+  await client.patchStatus(theirs, { node: 'node-9', bgpPeer: 'old', bgpStatus: 'Established', omittedCapabilities })
   const own = await client.create(peer('old', ROUTER.address, { peerPort: ROUTER.port + 2 }))
   await until(() => old.routes.size > 0, 'the router to hear of a route', REFUSING_MS / 2)
   await client.delete(own)

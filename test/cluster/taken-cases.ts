@@ -120,7 +120,7 @@ test('a pool of the whole network gets a Warning with the free ranges', async ()
 })
 
 test('a printer that never speaks is found in advance, and a Service gets the address behind it', async () => {
-  await tells('node-1', 'strangers', [PRINTER])
+  await tells('node-1', 'externalHosts', [PRINTER])
   await prints(ours(`explain address ${PRINTER.address}`), /in use by the machine 02:00:00:00:00:03/)
   assert.equal(await created('web', 'lan'), '192.168.1.4')
 })

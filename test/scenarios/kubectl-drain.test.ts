@@ -15,7 +15,7 @@ cd "$(dirname "$0")"
 case "$*" in
   annotate*) echo "$*" | sed 's/.*drain=//' >value; echo 1 >turn ;;
   *openConnections*) head -n 1 counts; [ "$(wc -l <counts)" -le 1 ] || sed -i 1d counts ;;
-  *configurationstates*) [ ! -e value ] || echo "node n1 is drained ($(cat value))$(cat says)" ;;
+  *configurationstates*) [ ! -e value ] || printf '%s\\n' "$(cat says)" "$(cat id 2>/dev/null || cat value)" 'any message' ;;
   *servicel2statuses*) cat "turn-$(cat turn)" ;;
 esac
 `
@@ -32,18 +32,21 @@ const lines = (turn: Turn) => turn.map((each) => `layer2 ${each}\n`).join('')
 /** `counts`: the successive answers about open connections, each as the status of the condition and the number. */
 type DrainSetup = Readonly<{
   says: string
+  /** `status.drain.id`, if it is not the value of the annotation. */
+  id?: string
   turns: readonly Turn[]
   counts?: readonly string[]
   flags?: readonly string[]
 }>
 
-function drain({ says, turns, counts = ['/'], flags = [] }: DrainSetup) {
+function drain({ says, id, turns, counts = ['/'], flags = [] }: DrainSetup) {
   const directory = scratchDirectory('kubectl-drain')
   for (const [name, script] of Object.entries({ kubectl: KUBECTL, sleep: SLEEP }))
     writeFileSync(join(directory, name), script, { mode: 0o755 })
   const files = {
     turn: '0',
     says,
+    ...(id !== undefined && { id }),
     counts: `${counts.join('\n')}\n`,
     ...Object.fromEntries(turns.map((turn, at) => [`turn-${at}`, lines(turn)])),
   }
@@ -53,11 +56,11 @@ function drain({ says, turns, counts = ['/'], flags = [] }: DrainSetup) {
     env,
     encoding: 'utf8',
   })
-  return { status, said: `${stdout}${stderr}`.split('\n').slice(2, -1) }
+  return { status, stderr, said: `${stdout}${stderr}`.split('\n').slice(2, -1) }
 }
 
-const NOTHING = ' and announces nothing'
-const LAST = ', but goes on announcing what no other node can: '
+/** The condition, and then `remaining`, `memberlistDisabled`, `layer2Services` and `bgpServices` of `status.drain`. */
+const NOTHING = 'True|0|false||'
 const HERE: Turn = ['d/a n1', 'd/b n1', 'd/other n2']
 const MANY: Turn = ['d/a n1', 'd/b n1', 'd/c n1', 'd/d n1', 'd/e n1']
 
@@ -79,14 +82,14 @@ const CASES: [string, string, readonly Turn[], number, readonly string[]][] = [
   ],
   [
     'one stays, and what is not deleted yet does not',
-    `${LAST}d/b`,
+    'True|1|false|d/b|',
     [HERE, HERE, ['d/a n1', 'd/a n2', 'd/b n1']],
     1,
     ['moved  d/a (layer2): announced by n2', 'stays  d/b (layer2): no other node can announce it'],
   ],
   [
     'more stay than the speaker names',
-    `${LAST}d/a, d/b, d/c and 1 more`,
+    'True|4|false|d/a d/b d/c|',
     [MANY, MANY, [...MANY, 'd/e n2']],
     1,
     [
@@ -96,7 +99,7 @@ const CASES: [string, string, readonly Turn[], number, readonly string[]][] = [
   ],
   [
     'there is no member list',
-    ', but goes on announcing d/a and d/b, as Layer 2 is not drained without a member list',
+    'True|2|true|d/a d/b|',
     [HERE, HERE],
     1,
     ['a', 'b'].map((name) => `stays  d/${name} (layer2): Layer 2 is not drained without a member list`),
@@ -104,9 +107,21 @@ const CASES: [string, string, readonly Turn[], number, readonly string[]][] = [
 ]
 for (const [name, says, turns, status, said] of CASES) {
   test(`drain: ${name}`, () => {
-    assert.deepEqual(drain({ says, turns }), { status, said })
+    assert.deepEqual(drain({ says, turns }), { status, said, stderr: '' })
   })
 }
+
+test('drain ignores the result of an earlier drain', () => {
+  const { status, stderr } = drain({ says: NOTHING, id: 'earlier', turns: [[], []], flags: ['--timeout', '2'] })
+  assert.match(stderr, /does not say that it is done/)
+  assert.equal(status, 2)
+})
+
+test('drain fails and asks for a CRD update if status.drain is pruned', () => {
+  const { status, stderr } = drain({ says: 'True||||', id: '', turns: [[], []] })
+  assert.match(stderr, /Update the CRDs/)
+  assert.equal(status, 2)
+})
 
 const WAIT = ['--wait-for-connections', '3']
 const CONNECTION_CASES = [

@@ -2,8 +2,7 @@
 /** Routers that refuse our OPEN: what the next one offers, when, and what people are told. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { REFUSING_MS, REMEMBERED_MS } from '../../src/bgp/offer.ts'
-import { saysBareOpen } from '../../src/bgp/view.ts'
+import { omitsAllCapabilities, REFUSING_MS, REMEMBERED_MS } from '../../src/bgp/offer.ts'
 import type { ByteStream } from '../../src/lib/sockets.ts'
 import { sessionStates } from '../../src/programs/speaker/status/session-state.ts'
 import { fourOctetAs, type Habits, IPV4, IPV6, playRouter, REFRESH, RESTART, refusing } from '../bgp/odd-router.ts'
@@ -19,6 +18,9 @@ const takesNone = (answer: string): Partial<Habits> => ({
   capabilities: [],
   refuses: (capabilities) => (capabilities.length > 0 ? answer : undefined),
 })
+
+const listOmitted = (node: PeeringNode) =>
+  [...sessionStates(node.peering.readings).values()][0]?.omittedCapabilities ?? []
 
 async function scene(first: Partial<Habits>, spec: object = {}, fields: Fields = {}) {
   const world = new PeeringWorld(torPeer({ dualStackAddressFamily: true, ...spec }))
@@ -103,7 +105,7 @@ for (const answer of ['0204', 'close']) {
       /left out IPv4, IPv6, route refresh, .*; the session lacks IPv6, which the BGPPeer asks/,
     )
     assert.equal(warnings(), 1)
-    assert.ok(saysBareOpen(message() ?? ''))
+    assert.ok(omitsAllCapabilities(listOmitted(node)))
     await node.stop()
   })
 
@@ -116,9 +118,10 @@ for (const answer of ['0204', 'close']) {
 }
 
 test('what other speakers needed is not used for a router that takes more by now', async () => {
-  const { node, opens, up, message } = await scene({ refuses: refusing(2, '0200') }, {}, VOUCHED)
+  const { node, opens, up } = await scene({ refuses: refusing(2, '0200') }, {}, VOUCHED)
   await up(1, 9000)
-  assert.deepEqual([opens, saysBareOpen(message() ?? '')], [[ALL, LESS, BASIC], false])
+  assert.deepEqual([opens, omitsAllCapabilities(listOmitted(node))], [[ALL, LESS, BASIC], false])
+  assert.ok(listOmitted(node).includes('routeRefresh'))
   await node.stop()
 })
 

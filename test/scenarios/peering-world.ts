@@ -247,7 +247,7 @@ export class PeeringNode {
     speaker.observe({
       planned: ({ key, bgp }) => this.answers.set(key, bgpAnswerOf(bgp)),
       problems: () => {},
-      drained: (message) => this.drained.push(message),
+      drained: (result) => this.drained.push(result?.message ?? ''),
     })
     return speaker
   }

@@ -88,7 +88,8 @@ class Cluster {
 
   /** The node has handed over what others can announce. */
   drained(name: string): void {
-    this.#speakers.get(name)?.observer.drained(`node ${name} is drained and announces nothing`)
+    const status = { id: '', remaining: 0, layer2Services: [], bgpServices: [], memberlistDisabled: false }
+    this.#speakers.get(name)?.observer.drained({ status, message: `node ${name} is drained and announces nothing` })
   }
 
   /** Writes in this time. */

@@ -17,7 +17,7 @@ function rig() {
 test('a network outlasts its speaker for a while, and a stranger does not', async () => {
   const { clock, tell, taken } = rig()
   const strangers = [{ address: '192.0.2.9', mac: '02:00:00:00:00:09' }]
-  tell('applied', { networks: [{ prefix: '192.0.2.0/24', gateways: ['192.0.2.1'] }], strangers })
+  tell('applied', { networks: [{ prefix: '192.0.2.0/24', gateways: ['192.0.2.1'] }], externalHosts: strangers })
   assert.deepEqual(taken(), ['192.0.2.1', '192.0.2.0', '192.0.2.255', '192.0.2.9'])
   tell('deleted', {})
   assert.deepEqual(taken(), ['192.0.2.1', '192.0.2.0', '192.0.2.255'])
@@ -39,7 +39,7 @@ test('of a speaker in wrong hands, only a few addresses count, and no text', () 
   const { tell, taken } = rig()
   const gateways = Array.from({ length: 200 }, (_, at) => `192.0.2.${at + 1}`)
   const networks = [{ prefix: '192.0.2.0/24', gateways, nameServers: ['198.51.100.1', 7] }, { prefix: '; rm' }, null]
-  tell('applied', { networks, strangers: [{ address: '192.0.2.99', mac: 'run this' }] })
+  tell('applied', { networks, externalHosts: [{ address: '192.0.2.99', mac: 'run this' }] })
   assert.deepEqual(taken(), [...gateways.slice(0, 8), '192.0.2.0', '192.0.2.255'])
 })
 

@@ -12,10 +12,8 @@ type Saying = Readonly<{
   type: string
   summary: string
   findings?: readonly Finding[]
-  /** Further fields of the status. An empty list is left out. */
-  lists?: Readonly<Record<string, readonly unknown[]>>
-  /** The field of that name; null leaves it out. */
-  openConnections?: number | null
+  /** Further fields of the status. Null, undefined and empty lists are left out. */
+  fields?: Fields
   said: Fields | null
   wallMs: number
 }>
@@ -28,8 +26,7 @@ export function nextConfigurationState({
   type,
   summary,
   findings = [],
-  lists = {},
-  openConnections = null,
+  fields = {},
   said,
   wallMs,
 }: Saying): Fields | null {
@@ -47,10 +44,13 @@ export function nextConfigurationState({
     const lastTransitionTime = typeof since === 'string' ? since : `${new Date(wallMs).toISOString().slice(0, 19)}Z`
     return { ...condition, lastTransitionTime }
   })
-  const filled = Object.fromEntries(Object.entries(lists).filter(([, items]) => items.length > 0))
-  const counted = openConnections === null ? {} : { openConnections }
-  const next = { result: isValid ? 'Valid' : 'Invalid', errorSummary: summary, conditions, ...filled, ...counted }
+  const filled = Object.fromEntries(Object.entries(fields).filter(([, value]) => !isEmpty(value)))
+  const next = { result: isValid ? 'Valid' : 'Invalid', errorSummary: summary, conditions, ...filled }
   return isDeepStrictEqual(next, { errorSummary: '', ...said }) ? null : next
+}
+
+function isEmpty(value: unknown): boolean {
+  return value === null || value === undefined || (Array.isArray(value) && value.length === 0)
 }
 
 function conditionOf({

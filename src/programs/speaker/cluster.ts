@@ -174,7 +174,7 @@ function countWhileDrained(speaker: Speaker, connections: OpenConnections, repor
     count: () => connections.countOpenConnections(),
     onCount: (count) => reports.setOpenConnections(count),
   })
-  speaker.observe({ drained: (message) => counter.setDrained(message !== '') })
+  speaker.observe({ drained: (result) => counter.setDrained(result !== null) })
   return counter
 }
 

@@ -35,9 +35,14 @@ for (const [name, hasRing, left, expected] of CASES) {
       for (const key of left[protocol] ?? []) decisions[protocol].decided(key, { announce: true, ips: ['192.0.2.1'] })
     const report = new DrainReport(about, decisions)
     const there = world({ nodes: [node('n1')] }, { drained: new Set(['n1']) })
-    assert.equal(report.news(there), `node n1 is drained${expected}`)
+    const { layer2 = [], bgp = [] } = left
+    const remaining = layer2.length + bgp.length
+    assert.deepEqual(report.news(there)?.result, {
+      message: `node n1 is drained${expected}`,
+      status: { id: '', remaining, layer2Services: layer2, bgpServices: bgp, memberlistDisabled: !hasRing },
+    })
     assert.equal(report.news(there), null)
     const back = world({ nodes: [node('n1')] }, { drained: new Set() })
-    assert.deepEqual([report.news(back), report.news(back)], ['', null])
+    assert.deepEqual([report.news(back), report.news(back)], [{ result: null }, null])
   })
 }

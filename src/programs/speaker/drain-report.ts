@@ -3,6 +3,7 @@
  * Says when a drained node has handed everything over, and what it goes on announcing because no other node can.
  * `kubectl metallb drain` waits for this, and knows by the value of the annotation that it is about its own drain.
  */
+import { isDeepStrictEqual } from 'node:util'
 import type { Log } from '../../lib/log.ts'
 import { list } from '../../model/wording.ts'
 import type { World } from '../../plan/world.ts'
@@ -11,12 +12,28 @@ import { type Decisions, PROTOCOLS, type Protocol } from './decisions.ts'
 /** `membership`: null or unset if there is no member list. */
 export type DrainReportOptions = Readonly<{ node: string; log: Log; membership?: object | null }>
 
+/** The limits of `status.drain` in the ConfigurationState CRD. */
+const MAX_LISTED_SERVICES = 100
+const MAX_ID_LENGTH = 1024
+
+/** `ConfigurationState.status.drain`. The CRD describes the fields. */
+export type DrainStatus = Readonly<{
+  id: string
+  remaining: number
+  layer2Services: readonly string[]
+  bgpServices: readonly string[]
+  memberlistDisabled: boolean
+}>
+
+/** A completed drain: `status` is for programs, and `message` is for logs, Events and the condition. */
+export type DrainResult = Readonly<{ status: DrainStatus; message: string }>
+
 export class DrainReport {
   readonly #node: string
   readonly #log: Log
   readonly #hasRing: boolean
   readonly #decisions: Readonly<Record<Protocol, Decisions>>
-  #said = ''
+  #result: DrainResult | null = null
   #seen = ''
 
   constructor({ node, log, membership }: DrainReportOptions, decisions: Readonly<Record<Protocol, Decisions>>) {
@@ -26,13 +43,13 @@ export class DrainReport {
     this.#decisions = decisions
   }
 
-  /** Call this when all Services are planned. Null: there is nothing new to say; '': the node is not drained any more. */
-  news(world: World): string | null {
+  /** Call this when all Services are planned. Returns null if nothing has changed, and a null `result` once the drain has ended. */
+  news(world: World): Readonly<{ result: DrainResult | null }> | null {
     if (world.draining || !world.drained?.has(this.#node)) {
-      const hasSaid = this.#said !== ''
-      this.#said = ''
+      const hasSaid = this.#result !== null
+      this.#result = null
       this.#seen = ''
-      return hasSaid ? '' : null
+      return hasSaid ? { result: null } : null
     }
     const why = world.model.nodes.get(this.#node)?.drain ?? ''
     const seen = [why, ...PROTOCOLS.map((protocol) => this.#decisions[protocol].changes)].join()
@@ -41,13 +58,25 @@ export class DrainReport {
     const kept = this.#kept()
     const drained = `node ${this.#node} is drained${why === '' ? '' : ` (${why})`}`
     const message = `${drained}${kept === '' ? ' and announces nothing' : `, but goes on announcing ${kept}`}`
-    if (message === this.#said) return null
-    this.#said = message
-    this.#log.info(message, { event: 'nodeDrained', code: 'nodeLeaving' })
-    return message
+    const [previous, result] = [this.#result, { status: this.#buildStatus(why), message }]
+    if (isDeepStrictEqual(result, previous)) return null
+    this.#result = result
+    if (message !== previous?.message) this.#log.info(message, { event: 'nodeDrained', code: 'nodeLeaving' })
+    return { result }
   }
 
-  /** What is left, and why; '' if nothing is. `kubectl metallb drain` takes each word with a slash for a Service. */
+  #buildStatus(annotation: string): DrainStatus {
+    const [layer2, bgp] = [this.#announcedBy(['layer2']), this.#announcedBy(['bgp'])]
+    return {
+      id: annotation.slice(0, MAX_ID_LENGTH),
+      remaining: layer2.length + bgp.length,
+      layer2Services: layer2.slice(0, MAX_LISTED_SERVICES),
+      bgpServices: bgp.slice(0, MAX_LISTED_SERVICES),
+      memberlistDisabled: !this.#hasRing,
+    }
+  }
+
+  /** What is left, and why; '' if nothing is. */
   #kept(): string {
     const [layer2, last] = this.#hasRing ? [[], PROTOCOLS] : [this.#announcedBy(['layer2']), ['bgp'] as const]
     const undrained = layer2.length > 0 ? [`${list(layer2)}, as Layer 2 is not drained without a member list`] : []

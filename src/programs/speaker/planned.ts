@@ -4,6 +4,7 @@ import type { Problem } from '../../lib/problem.ts'
 import type { BgpPlan } from '../../plan/bgp.ts'
 import type { Gate } from '../../plan/gate.ts'
 import type { L2Plan } from '../../plan/l2.ts'
+import type { DrainResult } from './drain-report.ts'
 
 /** The plans of this node for one Service. Both are null if the Service is gone or is not ours. */
 export type Planned = Readonly<{
@@ -22,6 +23,6 @@ export interface SpeakerObserver {
   ringChanged(): void
   /** Called when the configuration is different, with its problems but those of BGP on other nodes. */
   problems(problems: readonly Problem[]): void
-  /** This node is drained, and has handed over what others can announce. '': it is not drained any more. */
-  drained(message: string): void
+  /** This node is drained, and has handed over what others can announce. Null: it is not drained any more. */
+  drained(result: DrainResult | null): void
 }

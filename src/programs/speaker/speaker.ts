@@ -281,7 +281,7 @@ export class Speaker {
     this.#dispatch({ type: 'planned', configuredProtocols, isResponderSuspended: responder.isSuspended })
     this.#options.routing?.settled()
     const news = this.#drainReport.news(this.#world)
-    if (news !== null) for (const observer of this.#observers) observer.drained?.(news)
+    if (news !== null) for (const observer of this.#observers) observer.drained?.(news.result)
   }
 
   /** Advances the lifecycle and runs the effects of the transition. */

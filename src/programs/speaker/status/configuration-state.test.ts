@@ -118,11 +118,12 @@ test('what is left on the drained node is a condition until it is drained no mor
   state.report([])
   const healthy = status('', START)
   const message = 'node n is drained (a) and announces nothing'
-  state.drained(message)
+  const drain = { id: 'a', remaining: 0, layer2Services: [], bgpServices: [], memberlistDisabled: false }
+  state.drained({ status: drain, message })
   const condition = { type: 'metallb.io/nodeDrained', status: 'True', reason: 'nodeDrained', message }
   assert.deepEqual(take(urgent), [
-    { ...healthy, conditions: [...healthy.conditions, { ...condition, lastTransitionTime: START }] },
+    { ...healthy, drain, conditions: [...healthy.conditions, { ...condition, lastTransitionTime: START }] },
   ])
-  state.drained('')
+  state.drained(null)
   assert.deepEqual([take(), take(urgent)], [[healthy, healthy], []])
 })

@@ -12,6 +12,7 @@ import { type Fields, fieldsOf } from '../../../lib/unchecked.ts'
 import { EMPTY_SURROUNDING, type Surrounding } from '../../../model/network.ts'
 import { nextConfigurationState } from '../../daemon/configuration-state.ts'
 import { summaryOf } from '../../daemon/problem-log.ts'
+import type { DrainResult } from '../drain-report.ts'
 
 export type ConfigurationStateOptions = Readonly<{
   clock: Clock
@@ -27,7 +28,7 @@ export class ConfigurationState {
   #summary: string | null = null
   /** By topic. */
   readonly #findings = new Map<string, readonly Finding[]>()
-  #drained = ''
+  #drained: DrainResult | null = null
   #openConnections: number | null = null
   #surrounding: Surrounding = EMPTY_SURROUNDING
   /** The status that the object has, or is about to have. */
@@ -70,9 +71,9 @@ export class ConfigurationState {
     this.#put(isAwaited)
   }
 
-  /** Takes what is left on the drained node; '' if it is not drained. `kubectl metallb drain` believes only this. */
-  drained(message: string): void {
-    this.#drained = message
+  /** Takes what is left on the drained node; null if it is not drained. `kubectl metallb drain` believes only this. */
+  drained(result: DrainResult | null): void {
+    this.#drained = result
     this.#put()
   }
 
@@ -91,15 +92,20 @@ export class ConfigurationState {
   #put(isUrgent = false): void {
     const { clock, namespace, write } = this.#options
     if (!this.#begun || this.#summary === null) return
-    const isDrained = this.#drained !== ''
-    const drained = { code: 'nodeDrained', severity: 'warning', message: this.#drained, fix: '' } as const
+    const isDrained = this.#drained !== null
+    const drained = {
+      code: 'nodeDrained',
+      severity: 'warning',
+      message: this.#drained?.message ?? '',
+      fix: '',
+    } as const
     const findings = [...this.#findings.values()].flat()
+    const { strangers: externalHosts, ...lists } = this.#surrounding
     const status = nextConfigurationState({
       type: 'configReconcilerValid',
       summary: this.#summary,
       findings: isDrained ? [...findings, drained] : findings,
-      lists: this.#surrounding,
-      openConnections: this.#openConnections,
+      fields: { ...lists, externalHosts, drain: this.#drained?.status, openConnections: this.#openConnections },
       said: this.#told,
       wallMs: clock.wallMs(),
     })

@@ -191,11 +191,11 @@ export class Reports {
         this.#state.report(problems)
         this.#tellOfLabels(problems, node)
       },
-      drained: (message) => {
-        this.#state.drained(message)
-        if (message === '') return
+      drained: (result) => {
+        this.#state.drained(result)
+        if (!result) return
         const object = { kind: 'Node', namespace: '', name: node }
-        this.#urgent.event({ object, uid: node, type: 'Normal', reason: 'nodeDrained', message })
+        this.#urgent.event({ object, uid: node, type: 'Normal', reason: 'nodeDrained', message: result.message })
       },
     }
     const labelSelector = `${NODE_LABEL}=${node}`

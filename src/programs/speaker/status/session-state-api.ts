@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import { saysBareOpen } from '../../../bgp/view.ts'
+import { omitsAllCapabilities } from '../../../bgp/offer.ts'
 import { isThere, type KubeApi, KubeFault, MERGE_PATCH } from '../../../kube/api.ts'
 import { BGP_SESSION_STATES, pathOf } from '../../../kube/resource.ts'
 import type { Owner } from '../../../kube/sink.ts'
@@ -38,7 +38,9 @@ export function openSessionStateApi(options: SessionStateApiOptions): SessionSta
   }
   const patch = async (name: string, status: SessionState) => {
     const path = pathOf(BGP_SESSION_STATES, { namespace, name, subresource: 'status' })
-    const answer = await api.request({ method: 'PATCH', path, contentType: MERGE_PATCH, body: { status } })
+    // A merge patch keeps a field that it does not mention, and removes one that is null.
+    const body = { status: { omittedCapabilities: null, ...status } }
+    const answer = await api.request({ method: 'PATCH', path, contentType: MERGE_PATCH, body })
     versions.wrote(keyOf(kind, namespace, name), textAt(answer, 'metadata', 'resourceVersion'))
   }
   return {
@@ -76,7 +78,10 @@ export async function tookBareOpen(
       timeoutMs: ASKING_MS,
     })
     return listAt(page, 'items').some((item) => {
-      return textAt(item, 'status', 'bgpPeer') === peer.name && saysBareOpen(textAt(item, 'status', 'message'))
+      return (
+        textAt(item, 'status', 'bgpPeer') === peer.name &&
+        omitsAllCapabilities(listAt(item, 'status', 'omittedCapabilities'))
+      )
     })
   } catch (thrown) {
     if (thrown instanceof KubeFault) return false

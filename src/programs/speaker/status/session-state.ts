@@ -5,11 +5,12 @@
  */
 import { createHash } from 'node:crypto'
 import type { BfdView } from '../../../bfd/sessions.ts'
+import { toCapabilityIds } from '../../../bgp/offer.ts'
 import type { PeerView } from '../../../bgp/peer-setup.ts'
 import { bgpPeerOf } from '../../../bgp/rib-keys.ts'
 import { limitsText } from '../../../bgp/view.ts'
 import { formatIp, type Ip } from '../../../lib/ip.ts'
-import { textAt } from '../../../lib/unchecked.ts'
+import { listAt, textAt } from '../../../lib/unchecked.ts'
 import type { Peer } from '../../../model/peer.ts'
 import { type PeerReadings, perBgpPeer } from '../routers/peers-readings.ts'
 
@@ -18,7 +19,9 @@ const NO_TIMERS = { holdTime: '', bfdDetectionTime: '', gracefulRestartTime: '' 
 const TIMERS = ['holdTime', 'bfdDetectionTime', 'gracefulRestartTime'] as const
 const FIELDS = ['node', 'peer', 'vrf', 'bgpStatus', 'bfdStatus', 'bgpPeer', 'message', ...TIMERS] as const
 
-export type SessionState = Readonly<Record<(typeof FIELDS)[number], string>>
+export type SessionState = Readonly<
+  Record<(typeof FIELDS)[number], string> & { omittedCapabilities?: readonly string[] }
+>
 
 const LONGEST_NAME = 240
 
@@ -36,6 +39,7 @@ export function sessionStates({
     const peer = configured(view.name)
     if (!peer) continue // its last connection is about to end
     const isUp = watched.get(view.name)?.state === 'Up'
+    const omittedCapabilities = view.session.state === 'Established' ? toCapabilityIds(view.session.leftOut) : []
     const state = {
       node,
       peer: labelOf(peer),
@@ -45,6 +49,7 @@ export function sessionStates({
       bgpPeer: bgpPeerOf(view.name),
       message: conflicts?.().get(view.name) ?? messageOf(view),
       ...readTimers(view, watched.get(view.name)),
+      ...(omittedCapabilities.length > 0 && { omittedCapabilities }),
     }
     states.set(nameOf(state), state)
   }
@@ -55,7 +60,14 @@ export function sessionStates({
 export function readSessionState(status: unknown): SessionState | null {
   const texts = FIELDS.map((field) => [field, textAt(status, field)] as const)
   const state = { node: '', peer: '', vrf: '', bgpStatus: '', bfdStatus: '', bgpPeer: '', message: '' }
-  return texts.every(([, text]) => text === '') ? null : { ...state, ...NO_TIMERS, ...Object.fromEntries(texts) }
+  if (texts.every(([, text]) => text === '')) return null
+  const omittedCapabilities = listAt(status, 'omittedCapabilities').filter((id) => typeof id === 'string')
+  return {
+    ...state,
+    ...NO_TIMERS,
+    ...Object.fromEntries(texts),
+    ...(omittedCapabilities.length > 0 && { omittedCapabilities }),
+  }
 }
 
 /** Returns the negotiated timers that decide how long the router keeps our routes after this speaker falls silent. */
@@ -143,5 +155,7 @@ function patienceMs(wanted: SessionState | null, told: SessionState | null): num
 
 export function isSame(a: SessionState | null, b: SessionState | null): boolean {
   if (a === null || b === null) return a === b
-  return FIELDS.every((field) => a[field] === b[field])
+  return (
+    FIELDS.every((field) => a[field] === b[field]) && a.omittedCapabilities?.join() === b.omittedCapabilities?.join()
+  )
 }

@@ -86,6 +86,14 @@ spec:
                 node:
                   description: Name of the node.
                   type: string
+                omittedCapabilities:
+                  description: The capabilities that the OPEN of an established session omits because the router rejected them. Each is
+                    one of hostname, extendedMessage, gracefulRestart, routeRefresh, extendedNextHop, fourOctetAs, ipv4 and ipv6.
+                  type: array
+                  maxItems: 16
+                  items:
+                    type: string
+                    maxLength: 32
                 peer:
                   description: Address of the router, or the interface to it. IPv6 addresses are written in full and with
                     dashes, as in the label.

@@ -88,9 +88,55 @@ spec:
                   x-kubernetes-list-map-keys:
                     - type
                   x-kubernetes-list-type: map
+                drain:
+                  description: The result of draining the node. Present once the speaker has handed over all that other nodes can announce.
+                  type: object
+                  properties:
+                    bgpServices:
+                      description: The first Services that the node still announces by BGP, as namespace/name.
+                      type: array
+                      maxItems: 100
+                      items:
+                        type: string
+                        maxLength: 127
+                    id:
+                      description: The value of the annotation metallb.io/drain that this result is for; empty for a cordon.
+                      type: string
+                      maxLength: 1024
+                    layer2Services:
+                      description: The first Services that the node still announces on Layer 2, as namespace/name.
+                      type: array
+                      maxItems: 100
+                      items:
+                        type: string
+                        maxLength: 127
+                    memberlistDisabled:
+                      description: True if the speaker runs without memberlist, and therefore cannot hand over Layer 2 addresses.
+                      type: boolean
+                    remaining:
+                      description: The number of announcements that the node still makes, one for each Service and protocol.
+                      type: integer
+                      format: int64
+                      minimum: 0
                 errorSummary:
                   description: What is wrong, one line for each failing condition.
                   type: string
+                externalHosts:
+                  description: Free addresses of pools that answered a probe. A Service gets one only if no other address of its pool is free.
+                  type: array
+                  items:
+                    description: One address.
+                    type: object
+                    properties:
+                      address:
+                        description: The IP address.
+                        type: string
+                      mac:
+                        description: The MAC address that answers for it.
+                        type: string
+                      node:
+                        description: The Node that has this MAC address, if one is known.
+                        type: string
                 interfaceAddresses:
                   description: Addresses on the interfaces of the node that its Node does not list, such as a virtual IP of the API
                     server. A Service gets one only if no other address of its pool is free.
@@ -155,22 +201,6 @@ spec:
                     - Valid
                     - Invalid
                     - Unknown
-                strangers:
-                  description: Free addresses of pools that answered a probe. A Service gets one only if no other address of its pool is free.
-                  type: array
-                  items:
-                    description: One address.
-                    type: object
-                    properties:
-                      address:
-                        description: The IP address.
-                        type: string
-                      mac:
-                        description: The MAC address that answers for it.
-                        type: string
-                      node:
-                        description: The Node that has this MAC address, if one is known.
-                        type: string
       served: true
       storage: true
       subresources:
