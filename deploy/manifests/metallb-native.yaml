@@ -1305,6 +1305,60 @@ spec:
                       type: string
                   type: object
                 type: array
+              findings:
+                description: Details of the conditions metallb.io/CODE that suggest
+                  a command or name other objects.
+                items:
+                  description: The details of one condition.
+                  properties:
+                    cause:
+                      description: Why the speakers in peerNodes are unreachable.
+                        One of NoResponse, KeyMismatch and UDPBlocked.
+                      maxLength: 64
+                      type: string
+                    code:
+                      description: The code, which is also the reason of the condition.
+                      maxLength: 64
+                      type: string
+                    command:
+                      description: A shell command that fixes the problem.
+                      maxLength: 1000
+                      type: string
+                    message:
+                      description: The human-readable description, without the command.
+                      maxLength: 1000
+                      type: string
+                    peerNodes:
+                      description: The other speakers that the finding is about, by
+                        node name, or by address if no Node has it.
+                      items:
+                        maxLength: 253
+                        type: string
+                      maxItems: 256
+                      type: array
+                    pools:
+                      description: The IPAddressPools that the finding is about.
+                      items:
+                        maxLength: 253
+                        type: string
+                      maxItems: 256
+                      type: array
+                    services:
+                      description: The Services that the finding is about, as namespace/name.
+                      items:
+                        maxLength: 253
+                        type: string
+                      maxItems: 256
+                      type: array
+                  type: object
+                maxItems: 64
+                type: array
+              forwardedConnections:
+                description: The number of connections that this node has forwarded
+                  to another node. Absent unless it forwards connections.
+                format: int64
+                minimum: 0
+                type: integer
               interfaceAddresses:
                 description: Addresses on the interfaces of the node that its Node
                   does not list, such as a virtual IP of the API server. A Service
@@ -1320,6 +1374,83 @@ spec:
                       type: string
                   type: object
                 type: array
+              l2Probe:
+                description: The results of the ARP and NDP probes that this speaker
+                  sends for Service addresses.
+                properties:
+                  failed:
+                    description: The number of addresses with a missing or wrong reply.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                  failures:
+                    description: The addresses with a missing or wrong reply, at most
+                      500 for each code.
+                    items:
+                      description: Addresses that failed in the same way.
+                      properties:
+                        addresses:
+                          description: The IP addresses.
+                          items:
+                            maxLength: 45
+                            type: string
+                          maxItems: 500
+                          type: array
+                        code:
+                          description: The code of the failure.
+                          maxLength: 64
+                          type: string
+                        message:
+                          description: The human-readable description.
+                          maxLength: 1000
+                          type: string
+                      type: object
+                    maxItems: 60
+                    type: array
+                  ok:
+                    description: The number of addresses for which only the owner
+                      replied.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                  pending:
+                    description: The number of addresses that have not been probed
+                      yet.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                  results:
+                    description: The addresses without a failure. Updated every five
+                      minutes.
+                    items:
+                      description: Addresses with the same owner and result.
+                      properties:
+                        addresses:
+                          description: The IP addresses.
+                          items:
+                            maxLength: 45
+                            type: string
+                          maxItems: 20000
+                          type: array
+                        node:
+                          description: The node that owned the addresses when they
+                            were probed.
+                          maxLength: 253
+                          type: string
+                        result:
+                          description: OK or Unverified.
+                          maxLength: 64
+                          type: string
+                      type: object
+                    maxItems: 2000
+                    type: array
+                  unverified:
+                    description: The number of addresses whose owner could not be
+                      probed from another node.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                type: object
               networks:
                 description: Networks of the node, if its speaker is the first by
                   name in them. No Service gets the first or the last address of such
@@ -1347,6 +1478,35 @@ spec:
                       description: The network, such as 192.168.1.0/24.
                       type: string
                   type: object
+                type: array
+              notAnnounced:
+                description: Services that no node announces. One speaker reports
+                  each, and the controller copies the reason to the Service.
+                items:
+                  description: Services with the same reason.
+                  properties:
+                    message:
+                      description: The human-readable description. <service> and <address>
+                        stand for the name and the first address of a Service.
+                      maxLength: 1000
+                      type: string
+                    node:
+                      description: The first node that the reason is about, if any.
+                      maxLength: 253
+                      type: string
+                    reason:
+                      description: The reason for the condition metallb.io/Announced.
+                      maxLength: 64
+                      type: string
+                    services:
+                      description: The Services, as namespace/name.
+                      items:
+                        maxLength: 127
+                        type: string
+                      maxItems: 20000
+                      type: array
+                  type: object
+                maxItems: 2000
                 type: array
               openConnections:
                 description: The number of open TCP connections to Service addresses

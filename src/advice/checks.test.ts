@@ -66,11 +66,14 @@ function snapshotOf(objects: readonly KubeObject[], { services = [WEB], ...field
 const service = (state: ServiceRow['state'], code: string, message: string): Fields => ({
   services: [{ ...WEB, state, code, message }],
 })
-const found = (code: string, message: string) => ({
+const found = (code: string, message: string, command = '') => ({
   states: [
     {
       metadata: { name: 'speaker-n1' },
-      status: { conditions: [{ type: `metallb.io/${code}`, status: 'True', reason: code, message }] },
+      status: {
+        conditions: [{ type: `metallb.io/${code}`, status: 'True', reason: code, message }],
+        findings: [{ code, message, command }],
+      },
     },
   ],
 })
@@ -86,7 +89,13 @@ const CASES: readonly Case[] = [
   [
     'Pod Security forbids the speakers',
     HEALTHY,
-    { barred: () => ({ reason: 'speakersForbidden', message: `Pod Security forbids them: run ${LABEL}` }) },
+    {
+      barred: () => ({
+        reason: 'speakersForbidden',
+        message: '',
+        remedy: { message: 'Pod Security forbids them', fix: LABEL },
+      }),
+    },
     [['speakersForbidden', '', new RegExp(`^${LABEL}$`)]],
   ],
   [
@@ -104,7 +113,7 @@ const CASES: readonly Case[] = [
   [
     'a speaker finds something on its node',
     HEALTHY,
-    found('reversePathFilter', 'eth1 is strict: run sysctl -w net.ipv4.conf.eth1.rp_filter=2'),
+    found('reversePathFilter', 'eth1 is strict', 'sysctl -w net.ipv4.conf.eth1.rp_filter=2'),
     [['reversePathFilter', 'Node n1', /^sysctl -w net\.ipv4\.conf\.eth1\.rp_filter=2$/]],
   ],
   [
@@ -123,8 +132,8 @@ const CASES: readonly Case[] = [
   [
     'a node in wrong hands has a command for another one',
     HEALTHY,
-    found('reversePathFilter', 'eth1 is strict: run sysctl -w net.ipv4.conf.eth1.rp_filter=2; id'),
-    [['reversePathFilter', 'Node n1', /^eth1 is strict: run .*; id$/]],
+    found('reversePathFilter', 'eth1 is strict', 'sysctl -w net.ipv4.conf.eth1.rp_filter=2; id'),
+    [['reversePathFilter', 'Node n1', /^eth1 is strict$/]],
   ],
   [
     'a tenant asks for a pool whose name is a command',
@@ -167,7 +176,11 @@ const CASES: readonly Case[] = [
   [
     'a kind of MetalLB 0.12 is left',
     HEALTHY,
-    { oldKinds: () => ['AddressPools are not read; then: run kubectl delete crd addresspools.metallb.io'] },
+    {
+      oldKinds: () => [
+        { message: 'AddressPools are not read; then', fix: 'kubectl delete crd addresspools.metallb.io' },
+      ],
+    },
     [['oldKind', '', /^kubectl delete crd addresspools\.metallb\.io$/]],
   ],
   [
@@ -280,4 +293,14 @@ test('doctor does not deny proxy ARP or wrong answers while a speaker sends no p
       'no proxy ARP is known; not checked: 1 speaker sends no probes',
     ],
   )
+})
+
+test('doctor asks for a CRD update, and does not pass the probe check, if status fields are pruned', () => {
+  const { checks, findings } = examine(snapshotOf(HEALTHY, found('CRDOutdated', '')))
+  assert.deepEqual(
+    findings.map(({ code }) => code),
+    ['crdOutdated'],
+  )
+  assert.match(findings[0]?.message ?? '', /update the CRDs/)
+  assert.match(checks.find(({ title }) => /wrong answer/.test(title))?.unknown ?? '', /CRD is outdated/)
 })

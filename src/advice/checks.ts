@@ -3,17 +3,17 @@
 
 import { Fault } from '../lib/fault.ts'
 import { conditionOf } from '../lib/object.ts'
-import { textAt } from '../lib/unchecked.ts'
 import { OTHER_LOAD_BALANCER } from './codes.ts'
-import { type Finding, findingIn } from './finding.ts'
+import type { Finding, Remedy } from './finding.ts'
 import { unawareFindings } from './kept-connections.ts'
 import { strictArpFlaw } from './kube-proxy.ts'
-import { deadAmong, unreachedIn, writerOf } from './liveness.ts'
+import { deadAmong, writerOf } from './liveness.ts'
 import { PROBES_SKIPPED } from './look-report.ts'
-import { CONDITION_PREFIX, NODE_CODES, type NodeCode, TORN_CODES } from './node-codes.ts'
+import { CONDITION_PREFIX, type NodeCode, TORN_CODES } from './node-codes.ts'
 import { type Backends, portFindings } from './pods.ts'
 import { problemFindings } from './problem-findings.ts'
 import { nodeFlaw, serviceFinding, sessionFinding } from './row-findings.ts'
+import { hasOutdatedCrd, MAX_FINDING_NAMES, parseSpeakerFinding } from './speaker-findings.ts'
 import type { Overview, ServiceRow } from './status-document.ts'
 import { advertisementWarnings } from './warnings/advertisements.ts'
 import { poolWarnings } from './warnings/pools.ts'
@@ -26,11 +26,11 @@ export type Lookup<T> = () => T
 /** What the checks ask the API server about the installation. */
 export type InstallationFacts = Readonly<{
   /** Why no speaker can be created; null if one exists. */
-  barred: Lookup<Readonly<{ reason: string; message: string }> | null>
+  barred: Lookup<Readonly<{ reason: string; message: string; remedy?: Remedy }> | null>
   /** The configuration of kube-proxy; '' if it is not in the cluster. */
   kubeProxy: Lookup<string>
   /** Sentences about kinds that earlier installations have left. */
-  oldKinds: Lookup<readonly string[]>
+  oldKinds: Lookup<readonly Remedy[]>
   /** Why the API server cannot call the webhooks; null if it can. */
   uncalled: Lookup<string | null>
 }>
@@ -74,7 +74,9 @@ export const CHECKS: readonly Check[] = [
     title: 'Kubernetes creates the speakers',
     find({ barred }) {
       const obstacle = barred()
-      return obstacle ? [findingIn(obstacle.message, { code: obstacle.reason, severity: 'error' })] : []
+      if (!obstacle) return []
+      const { reason: code, message, remedy } = obstacle
+      return [{ code, severity: 'error', message, fix: '', ...remedy }]
     },
   },
   onNodes('speakers', 'all speakers reach each other', 'speakerUnreached', ...TORN_CODES),
@@ -92,8 +94,9 @@ export const CHECKS: readonly Check[] = [
   {
     group: 'cluster',
     title: 'no kind of an earlier installation is left',
-    find: ({ oldKinds }) => oldKinds().map((text) => findingIn(text, { code: 'oldKind', severity: 'warning' })),
+    find: ({ oldKinds }) => oldKinds().map((remedy) => ({ ...remedy, code: 'oldKind', severity: 'warning' })),
   },
+  { group: 'cluster', title: 'no speaker reports an outdated CRD', find: findOutdatedCrd },
   {
     group: 'nodes',
     title: 'all nodes are alive, and a speaker runs on each',
@@ -155,9 +158,11 @@ export const CHECKS: readonly Check[] = [
     title: 'no Pod that was probed refuses the targetPort of its Service',
     find: ({ behind }) => [...behind].flatMap(([service, backends]) => portFindings(service, backends)),
   },
-  ofServices(
-    qualifyIfUnprobed('no speaker hears wrong answers when it asks for an address', 'no wrong answer is known'),
-    ({ state }) => state === 'disputed',
+  requireCurrentCrd(
+    ofServices(
+      qualifyIfUnprobed('no speaker hears wrong answers when it asks for an address', 'no wrong answer is known'),
+      ({ state }) => state === 'disputed',
+    ),
   ),
   { group: 'services', title: 'no other machine claims an address', find: findConflicts },
   onNodes('services', 'each health check of a Service passes on some node', 'healthCheckNeverPassed'),
@@ -179,18 +184,36 @@ function onNodes(group: Check['group'], title: Check['title'], ...codes: readonl
     return (states ?? unread('ConfigurationStates')).flatMap((state) => {
       const node = writerOf(state)
       return (dead.has(node) ? [] : codes).flatMap((code) => {
-        const condition = conditionOf(state, `${CONDITION_PREFIX}${code}`)
-        const sentence = textAt(condition, 'message')
-        const missed = unreachedIn(sentence)
+        const finding = parseSpeakerFinding(state, code)
+        const missed =
+          finding?.cause === 'NoResponse' || finding?.cause === 'KeyMismatch' ? (finding.peerNodes ?? []) : []
+        const isComplete = missed.length > 0 && missed.length < MAX_FINDING_NAMES
         // That others miss a dead speaker is no cause of its own.
-        if (condition['status'] !== 'True' || (missed.length > 0 && missed.every((one) => dead.has(one)))) return []
-        const services = /^the health check of ([\w/, -]{1,400}) has passed/.exec(sentence)?.[1]?.split(', ', 3)
-        const concerns = services?.map((key) => `Service ${key}`) ?? [`Node ${node}`]
-        return findingIn(sentence, { code, severity: NODE_CODES[code], concerns })
+        if (!finding || (isComplete && missed.every((one) => dead.has(one)))) return []
+        return { concerns: [`Node ${node}`], ...finding }
       })
     })
   }
   return { group, title, find }
+}
+
+function findOutdatedCrd({ states, overview }: Snapshot): readonly Finding[] {
+  const dead = deadAmong(overview.nodes)
+  if (!(states ?? unread('ConfigurationStates')).some((state) => hasOutdatedCrd(state) && !dead.has(writerOf(state))))
+    return []
+  const message =
+    'the ConfigurationState CRD lacks status fields, so probe results, reasons for unannounced Services and drain results are missing; update the CRDs, then restart the speakers'
+  return [{ code: 'crdOutdated', severity: 'warning', message, fix: '' }]
+}
+
+/** Wraps a check whose input an outdated CRD prunes, so that it is reported as unknown instead of passing. */
+function requireCurrentCrd(check: Check): Check {
+  const find = (snapshot: Snapshot) => {
+    const findings = check.find(snapshot)
+    if (findings.length > 0 || !snapshot.states || findOutdatedCrd(snapshot).length === 0) return findings
+    throw new Fault({ code: 'unread' }, 'the ConfigurationState CRD is outdated')
+  }
+  return { ...check, find }
 }
 
 /** That no Service has a finding does not show that all are announced. */
@@ -225,7 +248,7 @@ function byRule(title: string, rule: CheckRule): Check {
 function findUnusable({ overview: { promised = [] } }: Snapshot): readonly Finding[] {
   return promised.flatMap(({ name, refusal }) => {
     const known = { code: 'invalidReservation', severity: 'error', concerns: [`AddressReservation ${name}`] } as const
-    return refusal === '' ? [] : findingIn(refusal, known)
+    return refusal === '' ? [] : { ...known, message: refusal, fix: '' }
   })
 }
 
@@ -242,8 +265,14 @@ function findConflicts({ overview: { conflicts, services } }: Snapshot): readonl
   const told = (conflicts ?? unread('events')).filter(({ service }) => !heard.has(service))
   return [
     ...heard.values(),
-    ...told.map(({ service, message }) =>
-      findingIn(message, { code, severity: 'error', concerns: [`Service ${service}`] }),
+    ...told.map(
+      ({ service, message }): Finding => ({
+        code,
+        severity: 'error',
+        message,
+        fix: '',
+        concerns: [`Service ${service}`],
+      }),
     ),
   ]
 }

@@ -5,6 +5,7 @@ export const DOCTOR_CODES = [
   'webhookUnreachable',
   'certificateExpires',
   'oldKind',
+  'crdOutdated',
   'nodeLost',
   'speakerMissing',
   'targetPortClosed',

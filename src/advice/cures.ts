@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import { EXCLUDE_LABEL } from '../model/node.ts'
 import type { Unannounced } from '../plan/unannounced.ts'
+import { type Remedy, sentenceFor } from './finding.ts'
 
 /**
- * What the user can do, per reason; '' where the message says it, or where nothing has to be done. NODE stands for the first
- * node that the reason is about.
+ * What the user can do, per reason; '' where the message says it, or where nothing has to be done.
  */
 const CURES: Readonly<Record<Unannounced['reason'], string>> = {
   serviceDeleted: '',
@@ -22,9 +22,8 @@ const CURES: Readonly<Record<Unannounced['reason'], string>> = {
   clusterWithdrawn: '',
   conflictingAdvertisements: '',
   nodeNetworkUnavailable: 'repair the network plugin of the node',
-  nodeLabeledExcludeBalancers: `remove it where traffic should come in: run kubectl label node NODE ${EXCLUDE_LABEL}-`,
-  nodeLeaving:
-    'if the node should stay, remove the taint that marks it, or end its drain: run kubectl metallb undrain NODE',
+  nodeLabeledExcludeBalancers: 'remove it where traffic should come in',
+  nodeLeaving: 'if the node should stay, remove the taint that marks it, or end its drain',
   healthCheckFailing: 'check what listens on that port of the node',
   noLocalEndpoints: 'run Pods of the Service on nodes that may announce it, or use externalTrafficPolicy Cluster',
   noEndpoints: 'check whether its Pods are ready, and its spec.selector',
@@ -34,10 +33,24 @@ const CURES: Readonly<Record<Unannounced['reason'], string>> = {
   speakersForbidden: '',
 }
 
+/** Builds the command that fixes a reason, from the first node that the reason is about. */
+const COMMANDS: Readonly<Partial<Record<Unannounced['reason'], (node: string) => string>>> = {
+  nodeLabeledExcludeBalancers: (node) => `kubectl label node ${node} ${EXCLUDE_LABEL}-`,
+  nodeLeaving: (node) => `kubectl metallb undrain ${node}`,
+}
+
+/** Returns the message with the advice for its reason and, separately, the command that fixes it. */
+export function buildRemedy({ reason, message, nodes }: Unannounced): Remedy {
+  const advice = CURES[reason]
+  return {
+    message: advice === '' ? message : `${message}; ${advice}`,
+    fix: COMMANDS[reason]?.(nodes?.[0] ?? 'NODE') ?? '',
+  }
+}
+
 /** The reason with what the user can do about it, for the places where people look: conditions, events and logs. */
 export function withCure(why: Unannounced): Unannounced {
-  const cure = CURES[why.reason].replace('NODE', why.nodes?.[0] ?? 'NODE')
-  return cure === '' ? why : { ...why, message: `${why.message}; ${cure}` }
+  return { ...why, message: sentenceFor(buildRemedy(why)) }
 }
 
 /** `reason` is the state of the speaker's Pod as kubectl shows it. Returns that state with what mends it. */

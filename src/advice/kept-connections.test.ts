@@ -13,8 +13,13 @@ const state = (name: string, code: string, message: string) => ({
   status: { conditions: [{ type: `metallb.io/${code}`, status: 'True', message }] },
 })
 
+const counting = (name: string, forwardedConnections: unknown) => ({
+  metadata: { name: `speaker-${name}` },
+  status: { forwardedConnections },
+})
+
 test('the counts of live speakers add up, and a speaker that says nothing lacks the program', () => {
-  const counts = ['a', 'b', 'e'].map((name) => state(name, 'connections', '6 found'))
+  const counts = ['a', 'b', 'e'].map((name) => counting(name, 6))
   const summary = connectionsSummary([...counts, state('c', 'connectionsOff', 'IPVS')], ROWS)
   assert(summary)
   assert.equal(connectionsText(summary), 'kept on 2 of 4 nodes, 12 found on another node')
@@ -25,14 +30,13 @@ test('the counts of live speakers add up, and a speaker that says nothing lacks 
 })
 
 test('a node whose firewall drops what it passes on does not count as keeping connections', () => {
-  const [count, off] = [state('a', 'connections', '6 found'), state('a', 'connectionsOff', 'OUTPUT')]
-  const conditions = [...count.status.conditions, ...off.status.conditions]
-  const summary = connectionsSummary([{ ...count, status: { conditions } }], ROWS.slice(0, 1))
+  const [count, off] = [counting('a', 6), state('a', 'connectionsOff', 'OUTPUT')]
+  const summary = connectionsSummary([{ ...count, status: { ...count.status, ...off.status } }], ROWS.slice(0, 1))
   assert.deepEqual(summary, { found: 6, searching: 0, without: ['a'], unaware: [] })
 })
 
 test('nothing is said while no speaker searches, or a count is no number', () => {
-  assert.equal(connectionsSummary([state('a', 'connections', '1e999 found')], ROWS), null)
+  assert.equal(connectionsSummary([counting('a', '6')], ROWS), null)
 })
 
 const ALL: ConnectionsSummary = { found: 0, searching: 5, without: [], unaware: [] }

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * What speakers report about the search for connections, and what that means for a Service. A speaker whose node
- * searches has the condition `metallb.io/connections` in its ConfigurationState, with the message `12 found`.
+ * searches has `status.forwardedConnections` in its ConfigurationState.
  */
 import { conditionOf } from '../lib/object.ts'
-import { textAt } from '../lib/unchecked.ts'
+import { fieldAt, textAt } from '../lib/unchecked.ts'
 import type { Endpoint } from '../model/endpoint.ts'
 import { type AnnouncedService, MOST_KEPT_PORTS, type ServicePort } from '../model/service.ts'
 import { list } from '../model/wording.ts'
@@ -14,16 +14,11 @@ import type { World } from '../plan/world.ts'
 import type { Fact } from './explain-document.ts'
 import type { Finding } from './finding.ts'
 import { CONDITION_PREFIX, type NodeCode } from './node-codes.ts'
+import { hasOutdatedCrd } from './speaker-findings.ts'
 import type { ConnectionsSummary, NodeRow } from './status-document.ts'
 
-const COUNT = 'connections'
 const OFF = 'connectionsOff' satisfies NodeCode
 const MISSING = 'connectionsProgramMissing' satisfies NodeCode
-
-/** The condition of a speaker whose node searches. */
-export function foundCondition(found: number): Finding {
-  return { code: COUNT, severity: 'warning', message: `${found} found`, fix: '' }
-}
 
 /** Sums up the ConfigurationStates of the speakers that run; null if none of them was told to search. */
 export function connectionsSummary(
@@ -32,18 +27,21 @@ export function connectionsSummary(
 ): ConnectionsSummary | null {
   const byName = new Map(states.map((state) => [textAt(state, 'metadata', 'name'), state]))
   const reports = nodes.flatMap(({ name, ready, speaker }) => {
-    const said = (code: string) =>
-      textAt(conditionOf(byName.get(`speaker-${name}`), CONDITION_PREFIX + code), 'message')
-    const [, found] = /^(\d{1,15}) found$/.exec(said(COUNT)) ?? []
-    return ready && speaker !== false ? { name, found, isOff: said(OFF) !== '', lacks: said(MISSING) !== '' } : []
+    const state = byName.get(`speaker-${name}`)
+    const has = (code: string) => conditionOf(state, CONDITION_PREFIX + code)['status'] === 'True'
+    const count = fieldAt(state, 'status', 'forwardedConnections')
+    const found = typeof count === 'number' && Number.isSafeInteger(count) && count >= 0 ? count : undefined
+    return ready && speaker !== false
+      ? { name, found, isOff: has(OFF), lacks: has(MISSING), isPruned: hasOutdatedCrd(state) }
+      : []
   })
   if (reports.every(({ found, isOff }) => found === undefined && !isOff)) return null
   const without = reports.filter(({ found, isOff }) => found === undefined || isOff)
   return {
-    found: reports.reduce((sum, { found = 0 }) => sum + Number(found), 0),
+    found: reports.reduce((sum, { found = 0 }) => sum + found, 0),
     searching: reports.length - without.length,
     without: without.map(({ name }) => name),
-    unaware: without.flatMap(({ name, isOff, lacks }) => (isOff || lacks ? [] : name)),
+    unaware: without.flatMap(({ name, isOff, lacks, isPruned }) => (isOff || lacks || isPruned ? [] : name)),
   }
 }
 

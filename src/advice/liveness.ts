@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Whose reports still count. A speaker that has lost its power or has crashed cannot take its words back. */
-import { conditionOf } from '../lib/object.ts'
 import { textAt } from '../lib/unchecked.ts'
-import { CONDITION_PREFIX } from './node-codes.ts'
+import { parseSpeakerFinding } from './speaker-findings.ts'
 import { type NodeRow, type SessionRow, UNKNOWN_STATE } from './status-document.ts'
 
 /** The nodes that Kubernetes has lost, or whose speaker's Pod does not run. */
@@ -13,11 +12,6 @@ export function deadAmong(nodes: readonly NodeRow[]): ReadonlySet<string> {
 /** The node whose speaker has written this ConfigurationState. */
 export function writerOf(state: unknown): string {
   return textAt(state, 'metadata', 'name').replace(/^speaker-/, '')
-}
-
-/** The nodes that a finding `speakerUnreached` names. */
-export function unreachedIn(sentence: string): readonly string[] {
-  return /^no speaker answers on ([^;]{1,2000});/.exec(sentence)?.[1]?.split(/, | and /) ?? []
 }
 
 /**
@@ -31,8 +25,8 @@ export function sessionRows(
 ): readonly SessionRow[] {
   const dead = deadAmong(nodes)
   const missed = states.flatMap((state) => {
-    const sentence = textAt(conditionOf(state, `${CONDITION_PREFIX}speakerUnreached`), 'message')
-    const names = sentence.includes('another key') ? [] : unreachedIn(sentence)
+    const finding = parseSpeakerFinding(state, 'speakerUnreached')
+    const names = finding?.cause === 'NoResponse' ? (finding.peerNodes ?? []) : []
     return dead.has(writerOf(state)) ? [] : names.map((name) => ({ name, by: writerOf(state) }))
   })
   const mute = new Set(missed.map(({ name }) => name)).difference(new Set(missed.map(({ by }) => by))).union(dead)

@@ -2,14 +2,23 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { nextConfigurationState } from '../programs/daemon/configuration-state.ts'
-import { type AddressFlaw, findingsOf, type LookReport, readLookReport } from './look-report.ts'
+import { type AddressFlaw, buildL2ProbeStatus, findingsOf, type LookReport, readLookReport } from './look-report.ts'
 
 const progress = { seen: 12, wrong: 3, unchecked: 2, inside: 1 }
 const DARK: AddressFlaw = { code: 'addressDark', sentence: 'a: b' }
 
 function stateOf(report: LookReport): unknown {
   const findings = findingsOf(report)
-  return { status: nextConfigurationState({ type: 'valid', summary: '', findings, said: null, wallMs: 0 }) }
+  return {
+    status: nextConfigurationState({
+      type: 'valid',
+      summary: '',
+      findings,
+      fields: { l2Probe: buildL2ProbeStatus(report) },
+      said: null,
+      wallMs: 0,
+    }),
+  }
 }
 
 test('the controller reads what a speaker has written', () => {
@@ -18,18 +27,24 @@ test('the controller reads what a speaker has written', () => {
     ['2001:db8::', DARK],
     ['192.0.2.2', { code: 'otherNodeAnswers', sentence: 'c' }],
   ])
-  const report = { progress, flaws, checked: new Map([['192.0.2.3', 'a answers']]), proxies: 'a router' }
+  const report = {
+    progress,
+    flaws,
+    checked: new Map([['192.0.2.3', { result: 'OK', node: 'a' } as const]]),
+    proxies: 'a router',
+  }
   assert.deepEqual(readLookReport(stateOf(report)), report)
 })
 
-test('thousands of flaws fit into a condition', () => {
+test('thousands of flaws are cut to the limits of the CRD', () => {
   const ips = Array.from({ length: 5000 }, (_, at) => `2001:1db8:ffff:ffff:ffff:ffff:ffff:${1000 + at}`)
   const flaws = new Map(ips.map((ip, at) => [ip, { ...DARK, sentence: String(at % 20).repeat(900) }]))
-  for (const { message } of findingsOf({ progress, flaws, checked: new Map(), proxies: '' }))
-    assert.ok(message.length <= 32_768)
+  const read = readLookReport(stateOf({ progress, flaws, checked: new Map(), proxies: '' })).flaws
+  assert.equal(read.size, 500)
+  assert.ok(read.values().every(({ sentence }) => sentence.length === 500))
 })
 
 test('a speaker that has nothing to ask for writes nothing', () => {
-  const nothing = readLookReport({ status: { conditions: [{ type: 'metallb.io/secondLook', message: '-1 seen' }] } })
-  assert.deepEqual(findingsOf(nothing), [])
+  const nothing = readLookReport({ status: { l2Probe: { ok: -1 } } })
+  assert.deepEqual([findingsOf(nothing), buildL2ProbeStatus(nothing)], [[], null])
 })

@@ -1,18 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What a speaker has learnt by asking the links, as conditions of its ConfigurationState: speakers write them, and the
- * controller reads them. Conditions fit into MetalLB's definition of the kind, too.
- *
- *   metallb.io/secondLook    12 seen, 1 wrong, 3 not checked yet, 0 not checked from outside
- *   metallb.io/addressDark   192.0.2.1, 192.0.2.7: SENTENCE       a line for each sentence
- *   metallb.io/checked       192.0.2.2, 192.0.2.3: node-1 answers
+ * Writes and reads the results of a speaker's Layer 2 probes: `status.l2Probe` of its ConfigurationState, and the conditions
+ * `metallb.io/proxyArp` and `metallb.io/probesSkipped`.
  */
-import { fromPages } from '../lib/named-lines.ts'
+import { groupNames, parseNameGroups, sanitizeMessage } from '../lib/name-groups.ts'
 import { conditionOf } from '../lib/object.ts'
-import { textAt } from '../lib/unchecked.ts'
+import { type Fields, fieldAt, listAt, textAt } from '../lib/unchecked.ts'
 import type { Finding } from './finding.ts'
 import { CONDITION_PREFIX, NODE_CODES, type NodeCode } from './node-codes.ts'
-import { pagedFindings, pagesIn } from './paged-conditions.ts'
 
 /** What can be wrong with one address, the worst first. */
 export const FLAW_CODES = ['otherNodeAnswers', 'addressDark', 'addressConflict'] as const satisfies readonly NodeCode[]
@@ -27,67 +22,85 @@ export type LookReport = Readonly<{
   progress: LookProgress
   /** By address. */
   flaws: ReadonlyMap<string, AddressFlaw>
-  /** By address without a flaw: its `checkText`. */
-  checked: ReadonlyMap<string, string>
+  /** By address without a flaw: its result. */
+  checked: ReadonlyMap<string, L2ProbeResult>
   /** A sentence about machines that answer for many addresses; '' if there are none. */
   proxies: string
   /** Why some addresses got no probe at all; absent if all did. They count as `inside`. */
   skipped?: string
 }>
 
-/** The result for an address and its owner. When the address moves, the result no longer fits. */
-export function checkText(result: 'seen' | 'inside', owner: string): string {
-  return result === 'seen' ? `${owner} answers` : `${owner} is not checked from outside`
-}
+/** The result for an address while `node` owns it. When the address moves, the result no longer applies. */
+export type L2ProbeResult = Readonly<{ result: 'OK' | 'Unverified'; node: string }>
 
 /** The code of the condition that a speaker has while it sends no probes for some of its addresses. */
 export const PROBES_SKIPPED = 'probesSkipped'
-const CHECKED = 'checked'
-const PROGRESS = 'secondLook'
-const PROGRESS_TEXT = /^(\d{1,7}) seen, (\d{1,7}) wrong, (\d{1,7}) not checked yet, (\d{1,7}) not checked from outside$/
-/** These keep a message below the 32,768 characters of a condition. */
+/** The limits of `status.l2Probe.failures` for each code. */
 const MOST_ADDRESSES = 500
 const MOST_LINES = 20
 const LONGEST_SENTENCE = 500
 
-/** `12 seen, 1 wrong, 3 not checked yet, 0 not checked from outside`. */
-function progressText({ seen, wrong, unchecked, inside }: LookProgress): string {
-  return `${seen} seen, ${wrong} wrong, ${unchecked} not checked yet, ${inside} not checked from outside`
-}
-
-/** The conditions for a report. A speaker that has nothing to ask for has none. */
-export function findingsOf({ progress, flaws, checked, proxies, skipped = '' }: LookReport): readonly Finding[] {
-  const wrong = FLAW_CODES.map((code) => {
-    const own = [...flaws].filter(([, flaw]) => flaw.code === code).toSorted(([a], [b]) => (a < b ? -1 : 1))
-    const groups = [...Map.groupBy(own.slice(0, MOST_ADDRESSES), ([, { sentence }]) => sentence)].slice(0, MOST_LINES)
-    const lines = groups.map(([text, all]) => `${all.map(([ip]) => ip).join(', ')}: ${text.slice(0, LONGEST_SENTENCE)}`)
-    return { code, severity: NODE_CODES[code], message: lines.join('\n') }
-  })
-  const hasDuties = Object.values(progress).some((count) => count > 0)
+/** The conditions for a report. */
+export function findingsOf({ proxies, skipped = '' }: LookReport): readonly Finding[] {
   const all = [
-    ...wrong,
     { code: 'proxyArp', severity: NODE_CODES.proxyArp, message: proxies },
     { code: PROBES_SKIPPED, severity: 'warning', message: skipped },
-    { code: PROGRESS, severity: 'warning', message: hasDuties ? progressText(progress) : '' },
   ] as const
-  return [
-    ...all.flatMap((one) => (one.message === '' ? [] : [{ ...one, fix: '' }])),
-    ...pagedFindings(CHECKED, checked),
-  ]
+  return all.flatMap((one) => (one.message === '' ? [] : [{ ...one, fix: '' }]))
+}
+
+/** Builds `status.l2Probe`. Returns null if the speaker has no address to probe. */
+export function buildL2ProbeStatus({ progress, flaws, checked }: LookReport): Fields | null {
+  if (Object.values(progress).every((count) => count === 0)) return null
+  const failures = FLAW_CODES.flatMap((code) => {
+    const own = [...flaws].filter(([, flaw]) => flaw.code === code).toSorted(([a], [b]) => (a < b ? -1 : 1))
+    const groups = [...Map.groupBy(own.slice(0, MOST_ADDRESSES), ([, { sentence }]) => sentence)].slice(0, MOST_LINES)
+    return groups.map(([text, all]) => ({
+      code,
+      message: sanitizeMessage(text.slice(0, LONGEST_SENTENCE)),
+      addresses: all.map(([ip]) => ip),
+    }))
+  })
+  const { seen: ok, wrong: failed, unchecked: pending, inside: unverified } = progress
+  return { ok, failed, pending, unverified, failures, results: groupNames(checked, 'addresses') }
 }
 
 /** The report in a ConfigurationState, which may come from a node in wrong hands. What cannot be read is left out. */
 export function readLookReport(state: unknown): LookReport {
-  const messageOf = (code: string) => textAt(conditionOf(state, `${CONDITION_PREFIX}${code}`), 'message')
-  const [, seen = 0, wrong = 0, unchecked = 0, inside = 0] = PROGRESS_TEXT.exec(messageOf(PROGRESS))?.map(Number) ?? []
-  const flaws = new Map<string, AddressFlaw>()
-  for (const code of FLAW_CODES.toReversed()) {
-    for (const line of messageOf(code).split('\n', MOST_LINES)) {
-      const end = line.indexOf(': ')
-      const flaw = { code, sentence: line.slice(end + 2, end + 2 + LONGEST_SENTENCE) }
-      if (end > 0) for (const ip of line.slice(0, end).split(', ', MOST_ADDRESSES)) flaws.set(ip, flaw)
-    }
+  const probe = fieldAt(state, 'status', 'l2Probe')
+  const readCount = (field: string) => {
+    const count = fieldAt(probe, field)
+    return typeof count === 'number' && Number.isSafeInteger(count) && count > 0 ? count : 0
   }
-  const proxies = messageOf('proxyArp').slice(0, LONGEST_SENTENCE)
-  return { progress: { seen, wrong, unchecked, inside }, flaws, checked: fromPages(pagesIn(state, CHECKED)), proxies }
+  const checked = parseNameGroups(listAt(probe, 'results'), 'addresses', (group): L2ProbeResult | null => {
+    const result = textAt(group, 'result')
+    return result === 'OK' || result === 'Unverified' ? { result, node: textAt(group, 'node') } : null
+  })
+  return {
+    progress: {
+      seen: readCount('ok'),
+      wrong: readCount('failed'),
+      unchecked: readCount('pending'),
+      inside: readCount('unverified'),
+    },
+    flaws: parseFailures(listAt(probe, 'failures')),
+    checked,
+    proxies: textAt(conditionOf(state, `${CONDITION_PREFIX}proxyArp`), 'message').slice(0, LONGEST_SENTENCE),
+  }
+}
+
+/** Returns the messages by address for the addresses in `status.l2Probe.failures` whose owner does not reply. */
+export function parseUnresponsiveAddresses(failures: readonly unknown[]): ReadonlyMap<string, string> {
+  return new Map(
+    [...parseFailures(failures)].flatMap(([ip, { code, sentence }]) =>
+      code === 'addressDark' ? [[ip, sentence]] : [],
+    ),
+  )
+}
+
+function parseFailures(failures: readonly unknown[]): ReadonlyMap<string, AddressFlaw> {
+  return parseNameGroups(failures.slice(0, MOST_LINES * FLAW_CODES.length), 'addresses', (group) => {
+    const code = FLAW_CODES.find((one) => one === textAt(group, 'code'))
+    return code ? { code, sentence: sanitizeMessage(textAt(group, 'message').slice(0, LONGEST_SENTENCE)) } : null
+  })
 }

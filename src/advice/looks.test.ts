@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { AddressFlaw } from './look-report.ts'
+import type { AddressFlaw, L2ProbeResult } from './look-report.ts'
 import { heardIn, type LookReports, lookSummary } from './looks.ts'
 import type { ServiceRow, ServiceState } from './status-document.ts'
 
@@ -11,10 +11,10 @@ const rowOf = (ip: string, state: ServiceState = 'announced'): ServiceRow => {
 }
 
 function reportsOf(...codes: readonly AddressFlaw['code'][]): LookReports {
-  const checked = new Map([
-    ['::2', 'a answers'],
-    ['::3', 'a is not checked from outside'],
-    ['::4', 'b answers'],
+  const checked = new Map<string, L2ProbeResult>([
+    ['::2', { result: 'OK', node: 'a' }],
+    ['::3', { result: 'Unverified', node: 'a' }],
+    ['::4', { result: 'OK', node: 'b' }],
   ])
   const progress = { seen: 5, wrong: 1, unchecked: 0, inside: 1 }
   return new Map(

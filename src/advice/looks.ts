@@ -2,7 +2,7 @@
 /** Joins what the speakers have heard on the links with what the controller's books say about Services. */
 import { textAt } from '../lib/unchecked.ts'
 import type { Model } from '../model/model.ts'
-import { type AddressFlaw, checkText, FLAW_CODES, type LookReport, readLookReport } from './look-report.ts'
+import { type AddressFlaw, FLAW_CODES, type LookReport, readLookReport } from './look-report.ts'
 import type { LookSummary, ServiceRow } from './status-document.ts'
 
 const WORST_FIRST = ['unchecked', 'inside'] as const
@@ -39,17 +39,17 @@ export function heardIn(reports: LookReports): (row: ServiceRow) => ServiceRow {
     for (const [ip, flaw] of report.flaws) if (rank(flaw) < rank(flaws.get(ip))) flaws.set(ip, flaw)
   }
   const results = new Set(
-    [...reports.values()].flatMap(({ checked }) => [...checked].map(([ip, text]) => `${ip} ${text}`)),
+    [...reports.values()].flatMap(({ checked }) =>
+      [...checked].map(([ip, { result, node }]) => `${ip} ${result} ${node}`),
+    ),
   )
   const checkOf = ({ addresses, announcers }: ServiceRow): Pick<ServiceRow, 'check'> => {
     const owner = announcers?.find(({ protocol }) => protocol === 'layer2')?.node
     if (owner === undefined) return {}
     const all = new Set(
       addresses.map((ip) => {
-        return (
-          (['seen', 'inside'] as const).find((result) => results.has(`${ip} ${checkText(result, owner)}`)) ??
-          'unchecked'
-        )
+        if (results.has(`${ip} OK ${owner}`)) return 'seen'
+        return results.has(`${ip} Unverified ${owner}`) ? 'inside' : 'unchecked'
       }),
     )
     return { check: WORST_FIRST.find((result) => all.has(result)) ?? 'seen' }

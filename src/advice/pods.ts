@@ -5,7 +5,7 @@ import type { Node } from '../model/node.ts'
 import type { Labels } from '../model/selector.ts'
 import { list, quote, shorten } from '../model/wording.ts'
 import type { Fact } from './explain-document.ts'
-import { BEFORE_COMMAND, type Finding } from './finding.ts'
+import { type Finding, type Remedy, sentenceFor } from './finding.ts'
 import type { ServiceRow } from './status-document.ts'
 
 /** The little that is kept of a Pod. */
@@ -67,32 +67,38 @@ export function podSightOf(pod: unknown): PodSight {
 }
 
 /** Why no Pod serves, and what mends it; '' if one is ready, or may be. */
-export function whyUnready({ selector, pods, isAll }: Backends, nodes: Iterable<Node>): string {
-  if (!isAll || pods.some(({ isReady }) => isReady)) return ''
+export function whyUnready({ selector, pods, isAll }: Backends, nodes: Iterable<Node>): Remedy {
+  if (!isAll || pods.some(({ isReady }) => isReady)) return { message: '', fix: '' }
   const pod = pods.find(({ unplaced, waiting }) => unplaced + waiting !== '') ?? pods[0]
   if (!pod) {
     const labels = list(Object.entries(selector).map(([key, value]) => `${key}=${value}`))
-    return `no Pod has the labels ${labels}: start one, or correct spec.selector`
+    return { message: `no Pod has the labels ${labels}: start one, or correct spec.selector`, fix: '' }
   }
   const name = `its Pod ${shorten(pod.name)}`
   if (pod.unplaced === '') {
-    return `${name} is ${pod.waiting === '' ? 'not ready' : `in ${pod.waiting}`}: kubectl describe pod says why`
+    return {
+      message: `${name} is ${pod.waiting === '' ? 'not ready' : `in ${pod.waiting}`}: kubectl describe pod says why`,
+      fix: '',
+    }
   }
   const wanted = Object.entries(pod.nodeSelector)
   const cordoned = [...nodes].flatMap(({ name: node, cordoned: is, labels }) => {
     return is && wanted.every(([key, value]) => labels[key] === value) ? node : []
   })
   if (cordoned.length === 0 || !pod.unplaced.includes('unschedulable')) {
-    return `${name} is Pending, and the scheduler says ${JSON.stringify(pod.unplaced)}`
+    return { message: `${name} is Pending, and the scheduler says ${JSON.stringify(pod.unplaced)}`, fix: '' }
   }
   const verb = cordoned.length === 1 ? 'is' : 'are'
-  return `${name} is Pending: ${list(cordoned)} ${verb} cordoned${BEFORE_COMMAND}kubectl uncordon ${cordoned[0]}`
+  return { message: `${name} is Pending: ${list(cordoned)} ${verb} cordoned`, fix: `kubectl uncordon ${cordoned[0]}` }
 }
 
 /** Gives a Service without endpoints the reason of its Pods, in place of the general advice. */
 export function withPods(row: ServiceRow, behind: Backends | undefined, nodes: Iterable<Node>): ServiceRow {
-  const why = behind && (row.code === 'noEndpoints' || row.code === 'noLocalEndpoints') ? whyUnready(behind, nodes) : ''
-  return why === '' ? row : { ...row, message: `${row.message.split('; ')[0]}; ${why}` }
+  const why =
+    behind && (row.code === 'noEndpoints' || row.code === 'noLocalEndpoints') ? whyUnready(behind, nodes) : null
+  if (!why || why.message === '') return row
+  const remedy = { ...why, message: `${row.cause ?? row.message}; ${why.message}` }
+  return { ...row, message: sentenceFor(remedy), ...(remedy.fix !== '' && { remedy }) }
 }
 
 function fact(holds: boolean | null, text: string): Fact {
@@ -137,7 +143,7 @@ export function remarksOn(spec: unknown, behind: Backends | undefined): readonly
 export function podFacts(behind: Backends, nodes: Iterable<Node>): readonly Fact[] {
   const { pods, isAll, ports } = behind
   const ready = pods.filter(({ isReady }) => isReady).length
-  const why = whyUnready(behind, nodes)
+  const why = sentenceFor(whyUnready(behind, nodes))
   const count = `${ready} of ${isAll ? '' : 'the first '}${pods.length} ${ready === 1 ? 'is' : 'are'} ready`
   return [fact(why === '' ? ready > 0 || null : false, why || count), ...ports.map(portFact)]
 }

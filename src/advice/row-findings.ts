@@ -2,16 +2,13 @@
 /** What is wrong with one Service, one node or one BGP session of the document `status`. */
 import { EXCLUDE_LABEL } from '../model/node.ts'
 import { podCure } from './cures.ts'
-import { BEFORE_COMMAND, type Finding, findingIn } from './finding.ts'
+import type { Finding } from './finding.ts'
 import { type NodeRow, type ServiceRow, type SessionRow, UNKNOWN_STATE } from './status-document.ts'
 
 /** For a Service with trouble. The code and the sentence are those of its condition. */
-export function serviceFinding({ service, state, code, message }: ServiceRow): Finding {
+export function serviceFinding({ service, code, message, remedy }: ServiceRow): Finding {
   const known = { code: code ?? 'noIPAllocated', severity: 'error', concerns: [`Service ${service}`] } as const
-  if (state !== 'taken') return findingIn(message || 'the leading controller has not given it an address yet', known)
-  // Only this message is ours from beginning to end. Others may quote a tenant.
-  const [words = '', fix = ''] = message.split(BEFORE_COMMAND)
-  return { ...known, message: words, fix }
+  return { ...known, message: message || 'the leading controller has not given it an address yet', fix: '', ...remedy }
 }
 
 /** For running text, which is broken between any two words. The finding has the command. */
@@ -34,12 +31,6 @@ export function nodeFlaw(node: NodeRow): Finding | null {
   return flaw('speakerMissing', `no speaker runs, and the node has no Pod for one; ${cure}`, 'warning')
 }
 
-/** Words of a speaker about a session, and what mends that. */
-const SESSION_CURES = [
-  ['a firewall', '; open the port, and compare the passwords'],
-  ['bad peer AS; this node is', ': correct spec.myASN, or the AS that the router expects'],
-] as const
-
 /** Null if the session is established. `ofNode` is the flaw of its node, which is the cause if nobody knows the state. */
 export function sessionFinding(row: SessionRow, ofNode: Finding | null): Finding | null {
   const { node, peer, router, vrf, state, message } = row
@@ -48,8 +39,7 @@ export function sessionFinding(row: SessionRow, ofNode: Finding | null): Finding
   if (state === UNKNOWN_STATE && ofNode) return { ...ofNode, concerns }
   // Without the state, which alternates between attempts to connect.
   const down = `the session with ${router}${vrf === '' ? '' : ` in VRF ${vrf}`} is ${state === UNKNOWN_STATE ? 'in an unknown state' : 'down'}`
-  const [, cure = ''] = SESSION_CURES.find(([cause]) => message.includes(cause)) ?? []
-  const why = message === '' ? 'check the BGPPeer, and the configuration of the router' : message + cure
+  const why = message === '' ? 'check the BGPPeer, and the configuration of the router' : message
   return { code: 'noSession', severity: 'error', message: `${down}: ${why}`, fix: '', concerns }
 }
 

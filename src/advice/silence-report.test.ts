@@ -4,28 +4,37 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { service } from '../../test/plan/sample-world.ts'
 import { FLEET_PERMITS } from '../model/fleet.ts'
-import { splitSentence } from './finding.ts'
-import { readSilence } from './silence-report.ts'
+import { buildRemedy } from './cures.ts'
+import { buildNotAnnounced, parseNotAnnounced, readSilence, toNotAnnouncedEntry } from './silence-report.ts'
 
-const PRIVILEGED = 'pod-security.kubernetes.io/enforce=privileged'
 const EXCLUDED = 'node.kubernetes.io/exclude-from-external-load-balancers-'
 
-const COMMANDS: [sentence: string, isShown: boolean][] = [
-  ['nodeLeaving a leaves: run kubectl metallb undrain a', true],
-  [`nodeLabeledExcludeBalancers x: run kubectl label node a ${EXCLUDED}`, true],
-  [`speakersForbidden x: run kubectl label namespace intruder ${PRIVILEGED}`, false],
-  [`nodeLabeledExcludeBalancers x: run kubectl label node --all ${EXCLUDED}`, false],
-  ['noEndpoints x: run kubectl uncordon -lkubernetes.io', false],
+const COMMANDS = [
+  { entry: { reason: 'nodeLeaving', node: 'a' }, command: 'kubectl metallb undrain a' },
+  { entry: { reason: 'nodeLabeledExcludeBalancers', node: 'a' }, command: `kubectl label node a ${EXCLUDED}` },
+  { entry: { reason: 'speakersForbidden' }, command: null },
+  { entry: { reason: 'nodeLabeledExcludeBalancers', node: '--all' }, command: `kubectl label node NODE ${EXCLUDED}` },
+  { entry: { reason: 'noEndpoints', message: 'x: run kubectl uncordon a' }, command: '' },
 ]
-for (const [sentence, isShown] of COMMANDS) {
-  test(`${isShown ? 'a command' : 'no command'} for people: ${sentence}`, () => {
-    const why = readSilence(sentence, service())
-    assert.equal(why !== null && splitSentence(why.reason, why.message).fix !== '', isShown)
+for (const { entry, command } of COMMANDS) {
+  test(`the suggested command depends only on a valid reason and node: ${JSON.stringify(entry)}`, () => {
+    const why = readSilence(parseNotAnnounced([{ ...entry, services: ['a/b'] }]).get('a/b'), service())
+    assert.equal(why && buildRemedy(why).fix, command)
   })
 }
 
+test('readSilence restores the reason that the speaker wrote with placeholders', () => {
+  const web = service()
+  const why = { reason: 'nodeLeaving', message: `a leaves, so ${web.key} is not announced`, nodes: ['a'] } as const
+  const list = buildNotAnnounced(new Map([[web.key, toNotAnnouncedEntry(why, web)]]))
+  assert.equal(list[0]?.['message'], 'a leaves, so <service> is not announced')
+  assert.deepEqual(readSilence(parseNotAnnounced(list).get(web.key), web), why)
+})
+
 test('a speaker cannot hide trouble by saying that other clusters serve a Service that is not strict', () => {
   const services = [service(), service({ annotations: { [FLEET_PERMITS]: 'x' } })]
-  const reasons = services.map((one) => readSilence('clusterWithdrawn others serve it', one)?.reason)
+  const reasons = services.map(
+    (one) => readSilence({ reason: 'clusterWithdrawn', message: 'others serve it' }, one)?.reason,
+  )
   assert.deepEqual(reasons, [undefined, 'clusterWithdrawn'])
 })

@@ -8,7 +8,7 @@
 
 import type { Problem } from '../lib/problem.ts'
 import type { ModelPart } from '../model/reach.ts'
-import type { Finding } from './finding.ts'
+import type { Finding, Remedy } from './finding.ts'
 
 export type StatusDocument = Overview &
   Readonly<{
@@ -206,6 +206,10 @@ export type ServiceRow = Readonly<{
   code: string | null
   /** The sentence that belongs to the code, as in the Service's conditions; '' if nothing is wrong. */
   message: string
+  /** `message` without its advice, if a speaker has reported it. */
+  cause?: string
+  /** `message` as text and command; absent if it has no command. */
+  remedy?: Remedy
   /** Since when it is in this state, if its conditions say so. */
   since: string | null
   /** What keeps clients out, but may be intended; absent if nothing does. */
@@ -270,6 +274,8 @@ export type SessionRow = Readonly<{
 export type ConflictRow = Readonly<{
   /** `namespace/name` of the Service whose address it is. */
   service: string
+  /** The address that another host claims. */
+  address: string
   /** Which station claims which address, on which node and interface. */
   message: string
   since: string | null

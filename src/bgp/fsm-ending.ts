@@ -213,7 +213,9 @@ export function onUnexpected(session: Session, type: Parameters<typeof unexpecte
 export function onNotification(session: Session, message: Notification): Step {
   const { code, subcode } = message
   const isAboutAs = code === ERROR_CODES.open && subcode === OPEN_SUBCODES.peerAs
-  const ours = isAboutAs ? `; this node is AS ${session.config.localAsn}` : ''
+  const ours = isAboutAs
+    ? `; this node is AS ${session.config.localAsn}: correct spec.myASN, or the AS that the router expects`
+    : ''
   const why = `the peer says: ${notificationWords(message)}${ours}`
   const isOpening = session.state !== 'Established'
   if (isOpening && code === CEASE.code && subcode === CEASE.collision) return leaderLost(session, why, true)

@@ -148,7 +148,7 @@ export function otherProblem(
   }
   // Strict GlobalServices decide by `specsDiffer`, so a lesser problem that lasts must not hide it.
   const isOwnWorse = own && (differences.length === 0 || worstFirst(own, { code: 'specsDiffer', message: '' }) < 0)
-  if (isOwnWorse) return { ...own, message: retold(own.message, `cluster ${cluster}`) }
+  if (isOwnWorse) return { ...own, message: `cluster ${cluster} reports: ${own.message}` }
   if (differences.length > 0) {
     const message = `cluster ${cluster} has another ${list(differences)} in this GlobalService; apply the same spec to all clusters`
     return { code: 'specsDiffer', message }
@@ -158,11 +158,6 @@ export function otherProblem(
   const minutes = Math.round(Math.abs(clockMs) / MOST_CLOCK_MS)
   const message = `the clock of cluster ${cluster} is ${minutes} min ${clockMs > 0 ? 'ahead of' : 'behind'} ours; set both by NTP`
   return { code: 'clocksDiffer', message }
-}
-
-/** What another cluster says of itself goes into our status, where "this cluster" is ours. */
-function retold(message: string, cluster: string): string {
-  return message.includes('this cluster') ? message.replaceAll('this cluster', cluster) : `in ${cluster}, ${message}`
 }
 
 /** The worst of several problems of one member. */

@@ -100,7 +100,7 @@ export class EventRecorder {
     const body = {
       apiVersion: 'v1',
       kind: 'Event',
-      metadata: { name, namespace },
+      metadata: { name, namespace, ...(event.annotations && { annotations: event.annotations }) },
       involvedObject: {
         apiVersion: API_VERSIONS[event.object.kind] ?? 'metallb.io/v1beta1',
         ...event.object,

@@ -3,6 +3,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { refused, ScriptedApi } from '../../test/sim/scripted-api.ts'
 import type { StatusWrite } from '../lib/object.ts'
+import { fieldAt, fieldsOf, listAt } from '../lib/unchecked.ts'
+import { KubeFault } from './api.ts'
 import { openSink } from './sink.ts'
 
 function rig(answers: readonly (object | ReturnType<typeof refused>)[] = []) {
@@ -129,4 +131,20 @@ test('a ConfigurationState is applied; where there is none, it is made with labe
     labels: { 'metallb.io/component-type': 'controller' },
     ownerReferences: [{ apiVersion: 'v1', kind: 'Pod', name: 'pod', uid: 'u' }],
   })
+})
+
+test('a ConfigurationState whose CRD lacks a field is written without our fields, and marked as outdated', async () => {
+  const unknownField = new KubeFault(refused('invalid').kind, '.status.drain: field not declared in schema')
+  const { api, sink } = rig([unknownField, {}])
+  const condition = { type: 'configReconcilerValid', lastTransitionTime: '2026-01-31T12:00:00Z' }
+  await sink.writeStatus({
+    ...state,
+    status: { result: 'Valid', errorSummary: '', conditions: [condition], drain: {} },
+  })
+  const status = fieldsOf(fieldAt(api.requests.at(-1)?.body, 'status'))
+  assert.deepEqual(Object.keys(status), ['result', 'errorSummary', 'conditions'])
+  assert.deepEqual(
+    listAt(status, 'conditions').map((one) => [fieldAt(one, 'type'), fieldAt(one, 'lastTransitionTime')]),
+    [condition.type, 'metallb.io/CRDOutdated'].map((type) => [type, condition.lastTransitionTime]),
+  )
 })

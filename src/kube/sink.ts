@@ -15,6 +15,7 @@
 import { type Clock, sleep } from '../lib/clock.ts'
 import { Fault } from '../lib/fault.ts'
 import {
+  CRD_OUTDATED_CONDITION,
   type EventWrite,
   isNote,
   keyOf,
@@ -155,7 +156,17 @@ export class KubeSink implements ObjectSink {
       return await this.#applyState(write)
     } catch (thrown) {
       if (!(thrown instanceof KubeFault && thrown.message.includes('field not declared in schema'))) throw thrown
-      const { result, errorSummary, conditions } = write.status
+      const { result, errorSummary } = write.status
+      const written = listAt(write.status, 'conditions')
+      const outdated = {
+        type: CRD_OUTDATED_CONDITION,
+        status: 'True',
+        reason: 'CRDOutdated',
+        message: 'the ConfigurationState CRD lacks status fields that this version writes; update the CRDs',
+        // The current time would change the object with each write, and each change causes another write.
+        lastTransitionTime: textAt(written[0], 'lastTransitionTime'),
+      }
+      const conditions = [...written, outdated]
       return await this.#applyState({ ...write, status: { result, errorSummary, conditions } })
     }
   }

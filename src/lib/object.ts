@@ -109,7 +109,12 @@ export type EventWrite = Readonly<{
   message: string
   /** Uid of the object; without it, `kubectl describe` does not show the event. */
   uid?: string
+  /** Annotations of the Event, for programs that read it. The message must depend on them: equal messages share one Event. */
+  annotations?: Readonly<Record<string, string>>
 }>
+
+/** The condition that the sink adds to a ConfigurationState whose CRD lacks some of the status fields. */
+export const CRD_OUTDATED_CONDITION = 'metallb.io/CRDOutdated'
 
 /** Destination of results. Both calls throw Fault if the write failed; the caller's loop retries. */
 export interface ObjectSink {

@@ -746,6 +746,60 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
             }
            }
           },
+          "findings": {
+           "type": "array",
+           "maxItems": 64,
+           "items": {
+            "type": "object",
+            "properties": {
+             "cause": {
+              "type": "string",
+              "maxLength": 64
+             },
+             "code": {
+              "type": "string",
+              "maxLength": 64
+             },
+             "command": {
+              "type": "string",
+              "maxLength": 1000
+             },
+             "message": {
+              "type": "string",
+              "maxLength": 1000
+             },
+             "peerNodes": {
+              "type": "array",
+              "maxItems": 256,
+              "items": {
+               "type": "string",
+               "maxLength": 253
+              }
+             },
+             "pools": {
+              "type": "array",
+              "maxItems": 256,
+              "items": {
+               "type": "string",
+               "maxLength": 253
+              }
+             },
+             "services": {
+              "type": "array",
+              "maxItems": 256,
+              "items": {
+               "type": "string",
+               "maxLength": 253
+              }
+             }
+            }
+           }
+          },
+          "forwardedConnections": {
+           "type": "integer",
+           "format": "int64",
+           "minimum": 0
+          },
           "interfaceAddresses": {
            "type": "array",
            "items": {
@@ -757,6 +811,81 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
              "interface": {
               "type": "string"
              }
+            }
+           }
+          },
+          "l2Probe": {
+           "type": "object",
+           "properties": {
+            "failed": {
+             "type": "integer",
+             "format": "int64",
+             "minimum": 0
+            },
+            "failures": {
+             "type": "array",
+             "maxItems": 60,
+             "items": {
+              "type": "object",
+              "properties": {
+               "addresses": {
+                "type": "array",
+                "maxItems": 500,
+                "items": {
+                 "type": "string",
+                 "maxLength": 45
+                }
+               },
+               "code": {
+                "type": "string",
+                "maxLength": 64
+               },
+               "message": {
+                "type": "string",
+                "maxLength": 1000
+               }
+              }
+             }
+            },
+            "ok": {
+             "type": "integer",
+             "format": "int64",
+             "minimum": 0
+            },
+            "pending": {
+             "type": "integer",
+             "format": "int64",
+             "minimum": 0
+            },
+            "results": {
+             "type": "array",
+             "maxItems": 2000,
+             "items": {
+              "type": "object",
+              "properties": {
+               "addresses": {
+                "type": "array",
+                "maxItems": 20000,
+                "items": {
+                 "type": "string",
+                 "maxLength": 45
+                }
+               },
+               "node": {
+                "type": "string",
+                "maxLength": 253
+               },
+               "result": {
+                "type": "string",
+                "maxLength": 64
+               }
+              }
+             }
+            },
+            "unverified": {
+             "type": "integer",
+             "format": "int64",
+             "minimum": 0
             }
            }
           },
@@ -785,6 +914,35 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
              },
              "prefix": {
               "type": "string"
+             }
+            }
+           }
+          },
+          "notAnnounced": {
+           "type": "array",
+           "maxItems": 2000,
+           "items": {
+            "type": "object",
+            "properties": {
+             "message": {
+              "type": "string",
+              "maxLength": 1000
+             },
+             "node": {
+              "type": "string",
+              "maxLength": 253
+             },
+             "reason": {
+              "type": "string",
+              "maxLength": 64
+             },
+             "services": {
+              "type": "array",
+              "maxItems": 20000,
+              "items": {
+               "type": "string",
+               "maxLength": 127
+              }
              }
             }
            }

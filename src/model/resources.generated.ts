@@ -294,6 +294,25 @@ export type ConfigurationStateStatus = Readonly<{
     /** The Node that has this MAC address, if one is known. */
     node?: string
   }>[]
+  /** Details of the conditions metallb.io/CODE that suggest a command or name other objects. */
+  findings?: readonly Readonly<{
+    /** Why the speakers in peerNodes are unreachable. One of NoResponse, KeyMismatch and UDPBlocked. */
+    cause?: string
+    /** The code, which is also the reason of the condition. */
+    code?: string
+    /** A shell command that fixes the problem. */
+    command?: string
+    /** The human-readable description, without the command. */
+    message?: string
+    /** The other speakers that the finding is about, by node name, or by address if no Node has it. */
+    peerNodes?: readonly string[]
+    /** The IPAddressPools that the finding is about. */
+    pools?: readonly string[]
+    /** The Services that the finding is about, as namespace/name. */
+    services?: readonly string[]
+  }>[]
+  /** The number of connections that this node has forwarded to another node. Absent unless it forwards connections. */
+  forwardedConnections?: number
   /** Addresses on the interfaces of the node that its Node does not list, such as a virtual IP of the API server. A Service gets one only if no other address of its pool is free. */
   interfaceAddresses?: readonly Readonly<{
     /** The IP address. */
@@ -301,6 +320,35 @@ export type ConfigurationStateStatus = Readonly<{
     /** The name of the interface that has it. */
     interface?: string
   }>[]
+  /** The results of the ARP and NDP probes that this speaker sends for Service addresses. */
+  l2Probe?: Readonly<{
+    /** The number of addresses with a missing or wrong reply. */
+    failed?: number
+    /** The addresses with a missing or wrong reply, at most 500 for each code. */
+    failures?: readonly Readonly<{
+      /** The IP addresses. */
+      addresses?: readonly string[]
+      /** The code of the failure. */
+      code?: string
+      /** The human-readable description. */
+      message?: string
+    }>[]
+    /** The number of addresses for which only the owner replied. */
+    ok?: number
+    /** The number of addresses that have not been probed yet. */
+    pending?: number
+    /** The addresses without a failure. Updated every five minutes. */
+    results?: readonly Readonly<{
+      /** The IP addresses. */
+      addresses?: readonly string[]
+      /** The node that owned the addresses when they were probed. */
+      node?: string
+      /** OK or Unverified. */
+      result?: string
+    }>[]
+    /** The number of addresses whose owner could not be probed from another node. */
+    unverified?: number
+  }>
   /** Networks of the node, if its speaker is the first by name in them. No Service gets the first or the last address of such a network, or an address that is listed here, unless it asks for it. */
   networks?: readonly Readonly<{
     /** The default gateways of the node in this network. */
@@ -311,6 +359,17 @@ export type ConfigurationStateStatus = Readonly<{
     nodeAddresses?: readonly string[]
     /** The network, such as 192.168.1.0/24. */
     prefix?: string
+  }>[]
+  /** Services that no node announces. One speaker reports each, and the controller copies the reason to the Service. */
+  notAnnounced?: readonly Readonly<{
+    /** The human-readable description. <service> and <address> stand for the name and the first address of a Service. */
+    message?: string
+    /** The first node that the reason is about, if any. */
+    node?: string
+    /** The reason for the condition metallb.io/Announced. */
+    reason?: string
+    /** The Services, as namespace/name. */
+    services?: readonly string[]
   }>[]
   /** The number of open TCP connections to Service addresses that entered the cluster at this node, and break if it goes down. Set only while the node is drained and forwards connections, and updated every 5 seconds. */
   openConnections?: number

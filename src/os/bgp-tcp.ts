@@ -26,7 +26,7 @@ export async function openTcp(dial: TcpDial): Promise<TcpStream> {
   return new Promise((resolve, reject) => {
     const timer = setTimeout(() => {
       const password = dial.md5 === undefined ? 'a password that only the router has' : 'another password'
-      const words = `no answer within ${timeoutMs} ms; the cause may be a firewall, or ${password}`
+      const words = `no answer within ${timeoutMs} ms; the cause may be a firewall, or ${password}; open the port, and compare the passwords`
       reject(new Fault<TcpFault>({ code: 'timeout' }, `cannot ${action}: ${words}`))
       socket.destroy()
     }, timeoutMs)

@@ -198,10 +198,9 @@ async function addSpeaker(nodeName: string): Promise<void> {
 
 test('traffic policy Local without local endpoints', async () => {
   await apply(client, [service('web', { externalTrafficPolicy: 'Local' }), endpointSlice('web', ['n9'])])
-  const message = 'default/web: notOwner no node can answer for <address>: n2 has no ready endpoint'
-  const told = { type: 'metallb.io/unannounced', status: 'True', reason: 'unannounced', message }
-  const conditions = [{ ...told, lastTransitionTime: '2026-01-31T12:00:00Z' }]
-  await client.patchStatus(metallb('ConfigurationState', 'speaker-n1', {}), { conditions }) // as its speaker would
+  const message = 'no node can answer for <address>: n2 has no ready endpoint'
+  const notAnnounced = [{ reason: 'notOwner', message, services: ['default/web'] }]
+  await client.patchStatus(metallb('ConfigurationState', 'speaker-n1', {}), { notAnnounced }) // as its speaker would
   const [found] = await symptoms('notOwner', true)
   assert.deepEqual(listAt(found, 'concerns'), ['Service default/web'])
   assert.match(textAt(found, 'message'), /no node can answer .*: n2 has no ready endpoint/)

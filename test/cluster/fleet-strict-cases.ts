@@ -161,7 +161,9 @@ test('a BGPPeer of the standby loses BFD: both clusters are not Ready and name i
   const described = await a.kubectl(['get', 'globalservice', 'site', '-o', 'jsonpath={.status.conditions[0].message}'])
   assert.match(
     described,
-    new RegExp(`speaker of cluster b hangs: BGPPeer ${peer} of node \\S+ keeps its routes for \\d+ s`),
+    new RegExp(
+      `cluster b reports: .* speaker of this cluster hangs: BGPPeer ${peer} of node \\S+ keeps its routes for \\d+ s`,
+    ),
   )
   await setBfdProfile(b, peer, BFD_PROFILE)
   for (const cluster of [b, a]) await isReady(cluster, 'Ready')

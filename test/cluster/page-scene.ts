@@ -129,12 +129,16 @@ async function session(client: ApiClient, node: string, peer: string): Promise<v
   })
 }
 
-/** What the speaker of a node says in its ConfigurationState, by code. */
-export async function reports(client: ApiClient, node: string, said: Readonly<Record<string, string>>): Promise<void> {
+/** What the speaker of a node says in its ConfigurationState, by code, and further status fields. */
+export async function reports(
+  client: ApiClient,
+  node: string,
+  { said, fields }: Readonly<{ said: Readonly<Record<string, string>>; fields: object }>,
+): Promise<void> {
   const object = metallb('ConfigurationState', `speaker-${node}`, {})
   await client.create(object)
   const conditions = Object.entries(said).map(([reason, message]) => {
     return { type: `metallb.io/${reason}`, status: 'True', reason, message, lastTransitionTime: '2026-01-31T12:00:00Z' }
   })
-  await client.patchStatus(object, { conditions })
+  await client.patchStatus(object, { conditions, ...fields })
 }

@@ -103,8 +103,11 @@ test('one cause is said once, with its Services, and a missing speaker with the 
 
 test('the page says what the second look has seen, that the ring is torn, and counts found connections', async () => {
   const relayed = 'worker-1 and worker-2 reach each other only through worker-3: open port 7946'
-  const checked = `${await addressOf(server, 'web')}: worker-1 answers`
-  await reports(server.client, 'worker-2', { speakerRelayed: relayed, checked, connections: '12 found' })
+  const results = [{ result: 'OK', node: 'worker-1', addresses: [await addressOf(server, 'web')] }]
+  await reports(server.client, 'worker-2', {
+    said: { speakerRelayed: relayed },
+    fields: { l2Probe: { ok: 1, results }, forwardedConnections: 12 },
+  })
   const page = await opened(URL_OF_PAGE)
   await page.locator('#answer li', { hasText: `${relayed} (speakerRelayed)` }).waitFor()
   await page.locator('#answer li', { hasText: '1 seen from outside, 3 not checked yet' }).waitFor()

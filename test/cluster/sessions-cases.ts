@@ -121,7 +121,7 @@ test('a wrong password is named by an event of the BGPPeer, by its session, and 
   await sessionIs('password', /"Active".*the cause may be a firewall, or another password/)
   await said(
     'password',
-    /^node "node-1" has no BGP session with peer "password": .*the cause may be a firewall, or another password$/,
+    /^node "node-1" has no BGP session with peer "password": .*the cause may be a firewall, or another password; open the port, and compare the passwords$/,
   )
   await announcedIs(
     /^False noSession no router is sent the routes of default\/web: node-1 has no session with BGPPeer /,

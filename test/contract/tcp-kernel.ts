@@ -169,7 +169,7 @@ const FAULTS: readonly (readonly [string, Parameters<typeof openTcp>[0], string,
     'a password, and nobody listens',
     { to: here, md5: 'x', timeoutMs: 100 },
     'timeout',
-    /within 100 ms; the cause may be a firewall, or another password$/,
+    /within 100 ms; the cause may be a firewall, or another password; open the port, and compare the passwords$/,
   ],
 ]
 for (const [name, dial, code, message] of FAULTS) {

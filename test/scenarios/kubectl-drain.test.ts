@@ -29,7 +29,7 @@ type Turn = readonly string[]
 
 const lines = (turn: Turn) => turn.map((each) => `layer2 ${each}\n`).join('')
 
-/** `counts`: the successive answers about open connections, each as the status of the condition and the number. */
+/** `counts`: the successive answers about open connections, each as `forwardedConnections/openConnections`. */
 type DrainSetup = Readonly<{
   says: string
   /** `status.drain.id`, if it is not the value of the annotation. */
@@ -126,19 +126,19 @@ test('drain fails and asks for a CRD update if status.drain is pruned', () => {
 const WAIT = ['--wait-for-connections', '3']
 const CONNECTION_CASES = [
   { name: 'prints nothing without forwarding', counts: ['/'], status: 0, output: /^$/ },
-  { name: 'waits for the first count', counts: ['True/', 'True/0'], status: 0, output: /^no open connection passes/ },
-  { name: 'reports them', counts: ['True/7'], status: 0, output: /^open connections .* n1, .*: 7\nTo wait for them/ },
-  { name: 'does not take a missing count for 0', counts: ['True/'], status: 0, output: /^the number .* is unknown/ },
+  { name: 'waits for the first count', counts: ['12/', '12/0'], status: 0, output: /^no open connection passes/ },
+  { name: 'reports them', counts: ['12/7'], status: 0, output: /^open connections .* n1, .*: 7\nTo wait for them/ },
+  { name: 'does not take a missing count for 0', counts: ['12/'], status: 0, output: /^the number .* is unknown/ },
   {
     name: 'waits until they end',
-    counts: ['True/7', 'True/7', 'True/2', 'True/0'],
+    counts: ['12/7', '12/7', '12/2', '12/0'],
     flags: WAIT,
     status: 0,
     output: /^open .*: 7\nopen .*: 2\nno open connection passes through n1$/,
   },
   {
     name: 'fails if they remain',
-    counts: ['True/7'],
+    counts: ['12/7'],
     flags: WAIT,
     status: 1,
     output: /: 7\nthey have not ended within 3 s$/,

@@ -166,6 +166,7 @@ function clusterWith(mistakes: readonly Mistake[]): ClusterReader {
   const conditions = mistakes
     .flatMap((one) => Object.entries(one.conditions ?? {}))
     .map(([code, text]) => ({ type: `metallb.io/${code}`, status: 'True', message: text }))
+  const findings = [{ code: 'speakerUnreached', message: MISSED, peerNodes: ['node-3'], cause: 'NoResponse' }]
   const kubeProxy = () => mistakes.map((one) => one.kubeProxy ?? '').join('')
   const running = NODES.filter((name) => !stalled.has(name))
   return {
@@ -177,11 +178,11 @@ function clusterWith(mistakes: readonly Mistake[]): ClusterReader {
       Promise.resolve(
         mistakes
           .flatMap(({ conflicts = [] }) => conflicts)
-          .map((key) => ({ service: key, message, since: null, lastSeen: null })),
+          .map((key) => ({ service: key, address: '192.0.2.1', message, since: null, lastSeen: null })),
       ),
     states: () =>
       Promise.resolve(
-        NODES.slice(0, 2).map((name) => ({ metadata: { name: `speaker-${name}` }, status: { conditions } })),
+        NODES.slice(0, 2).map((name) => ({ metadata: { name: `speaker-${name}` }, status: { conditions, findings } })),
       ),
     installation: () => Promise.resolve({ barred: () => null, kubeProxy, oldKinds: () => [], uncalled: () => null }),
   }

@@ -3,6 +3,7 @@
  * Notices that speakers are wanted and none may be created. On Talos and in hardened clusters, Pod Security forbids
  * their Pods in a namespace without labels. Only an event of the DaemonSet says so, where nobody looks.
  */
+import { type Remedy, sentenceFor } from '../../advice/finding.ts'
 import type { KubeApi } from '../../kube/api.ts'
 import { EVENTS, PODS, pathOf } from '../../kube/resource.ts'
 import { type Clock, sleep } from '../../lib/clock.ts'
@@ -26,7 +27,7 @@ export type BarredSpeakersOptions = Readonly<{
   log: Log
 }>
 
-type Obstacle = Unannounced & Readonly<{ daemonSet: string; uid: string }>
+type Obstacle = Unannounced & Readonly<{ remedy?: Remedy; daemonSet: string; uid: string }>
 
 type Reporting = Readonly<{ mayWrite(): boolean; writeEvent(event: EventWrite): Promise<void> }>
 
@@ -99,8 +100,16 @@ export function obstacleIn(events: readonly unknown[], namespace: string): Obsta
   if (event === undefined) return null
   const [said, daemonSet] = [textAt(event, 'message'), textAt(event, 'involvedObject', 'name')]
   const isSecurity = said.includes('PodSecurity')
-  const message = isSecurity
-    ? `Pod Security forbids the speakers, so nobody announces anything: run kubectl label namespace ${namespace} pod-security.kubernetes.io/enforce=privileged`
-    : `no speaker can be created, so nobody announces anything: ${said}`
-  return { reason: 'speakersForbidden', message, daemonSet, uid: textAt(event, 'involvedObject', 'uid') }
+  const remedy = {
+    message: 'Pod Security forbids the speakers, so nobody announces anything',
+    fix: `kubectl label namespace ${namespace} pod-security.kubernetes.io/enforce=privileged`,
+  }
+  const message = isSecurity ? sentenceFor(remedy) : `no speaker can be created, so nobody announces anything: ${said}`
+  return {
+    reason: 'speakersForbidden',
+    message,
+    ...(isSecurity && { remedy }),
+    daemonSet,
+    uid: textAt(event, 'involvedObject', 'uid'),
+  }
 }

@@ -6,7 +6,9 @@
  * keep the objects in memory; the leader decides and writes (term.ts).
  */
 
-import { readSilence, UNANNOUNCED } from '../../advice/silence-report.ts'
+import { withCure } from '../../advice/cures.ts'
+import { parseUnresponsiveAddresses } from '../../advice/look-report.ts'
+import { type NotAnnouncedEntry, parseNotAnnounced, readSilence } from '../../advice/silence-report.ts'
 import type { AnnouncedBy } from '../../advice/status-document.ts'
 import type { PoolCounters } from '../../ipam/ledger.ts'
 import type { TakenAddresses } from '../../ipam/taken.ts'
@@ -70,9 +72,9 @@ export class Controller {
   readonly #problemLog: ProblemLog
   readonly #announced: AnnouncedConditions | null
   /** By Service: why no node announces it. */
-  readonly #silences: SpeakerLists
+  readonly #silences: SpeakerLists<NotAnnouncedEntry>
   /** By address: that nobody answers on its link. */
-  readonly #dark: SpeakerLists
+  readonly #dark: SpeakerLists<string>
   #sourceProblems: readonly Problem[] = []
   #inbox: ObjectEvent[] = []
   /** Null while another controller leads. */
@@ -101,8 +103,13 @@ export class Controller {
     const isLive = (node: string) =>
       this.#configuration.model?.nodes.has(node) === true && this.#announced?.hears(node) === true
     const onChange = (key: string) => this.#announced?.changed(key)
-    this.#silences = new SpeakerLists({ namespace, isLive, code: UNANNOUNCED, onChange })
-    this.#dark = new SpeakerLists({ namespace, isLive, code: 'addressDark' })
+    this.#silences = new SpeakerLists({ namespace, isLive, path: ['notAnnounced'], parse: parseNotAnnounced, onChange })
+    this.#dark = new SpeakerLists({
+      namespace,
+      isLive,
+      path: ['l2Probe', 'failures'],
+      parse: parseUnresponsiveAddresses,
+    })
   }
 
   /** Resolves when all objects have been read and, unless on standby, all Services are decided on and written. */
@@ -267,7 +274,10 @@ export class Controller {
         const service = this.#services.get(key)?.service
         const { model } = this.#configuration
         if (!service || !model) throw new Fault({ code: 'unknown' }, `${key} is not known yet`)
-        const told: SpeakerWords['told'] = (runs) => readSilence(this.#silences.get(key, runs) ?? '', service)
+        const told: SpeakerWords['told'] = (runs) => {
+          const why = readSilence(this.#silences.get(key, runs), service)
+          return why && withCure(why)
+        }
         return unlessHeldBack(await diagnose(service, model, { told, sessions }), service, this.#configuration)
       },
       write: (key, condition) => this.#term?.announced(key, condition),

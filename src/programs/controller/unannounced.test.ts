@@ -4,8 +4,6 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { l2, pool } from '../../../test/model/objects.ts'
 import { MemoryObjects } from '../../../test/sim/memory-objects.ts'
-import { pagedFindings } from '../../advice/paged-conditions.ts'
-import { UNANNOUNCED } from '../../advice/silence-report.ts'
 import { type Clock, systemClock } from '../../lib/clock.ts'
 import { createLog } from '../../lib/log.ts'
 import { Metrics } from '../../lib/metrics.ts'
@@ -156,20 +154,12 @@ test('the condition follows a change of the configuration', async () => {
   await controller.stop()
 })
 
+const report = (reason: string, message: string) => ({ notAnnounced: [{ reason, message, services: ['default/web'] }] })
+
 test('the leader copies what the speaker of a Node says; a dark address is only counted', async () => {
   const api = new MemoryObjects()
   const metadata = { labels: {}, annotations: {} }
-  const stateOf = (node: string, sentence: string, [topic, name] = [UNANNOUNCED, 'default/web']): KubeObject => {
-    const pages = pagedFindings(topic, [[name, sentence]])
-    const status = {
-      conditions: pages.map(({ code, message }) => ({
-        type: `metallb.io/${code}`,
-        status: 'True',
-        reason: code,
-        message,
-        lastTransitionTime: '2026-01-31T12:00:00Z',
-      })),
-    }
+  const stateOf = (node: string, status: object): KubeObject => {
     const place = { ...metadata, name: `speaker-${node}`, namespace: 'metallb-system' }
     return { apiVersion: 'metallb.io/v1beta1', kind: 'ConfigurationState', metadata: place, status }
   }
@@ -177,11 +167,20 @@ test('the leader copies what the speaker of a Node says; a dark address is only 
   api.apply(pool('a', ['192.0.2.0/24']), web, node)
   const { controller, told, counted } = await lead(api)
   told.why = null
-  api.apply(stateOf('a', 'nobody answers', ['addressDark', '192.0.2.0']))
+  api.apply(
+    stateOf('a', {
+      l2Probe: { failures: [{ code: 'addressDark', message: 'nobody answers', addresses: ['192.0.2.0'] }] },
+    }),
+  )
   await until(() => counted()?.includes('metallb_services_unannounced{reason="addressDark"} 1') === true)
   assert.equal(conditionIn(api), null, 'anybody on a link can suppress an answer')
-  api.apply(stateOf('a', 'noPeer no peer for <service> at <address>'), stateOf('nowhere', 'notOwner made up'))
-  await until(() => conditionIn(api)?.message === 'no peer for default/web at 192.0.2.0')
+  api.apply(
+    stateOf('a', report('noPeer', 'no peer for <service> at <address>')),
+    stateOf('nowhere', report('notOwner', 'made up')),
+  )
+  await until(
+    () => conditionIn(api)?.message.startsWith('no peer for default/web at 192.0.2.0; add a BGPPeer') === true,
+  )
   assert.equal(conditionIn(api)?.reason, 'noPeer')
   await controller.stop()
 })

@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { type Finding, sentenceFor } from '../../advice/finding.ts'
 import { CONDITION_PREFIX } from '../../advice/node-codes.ts'
+import { buildFindingDetails } from '../../advice/speaker-findings.ts'
 import { type Fields, fieldsOf, listAt } from '../../lib/unchecked.ts'
 
 /**
@@ -44,7 +45,9 @@ export function nextConfigurationState({
     const lastTransitionTime = typeof since === 'string' ? since : `${new Date(wallMs).toISOString().slice(0, 19)}Z`
     return { ...condition, lastTransitionTime }
   })
-  const filled = Object.fromEntries(Object.entries(fields).filter(([, value]) => !isEmpty(value)))
+  const filled = Object.fromEntries(
+    Object.entries({ ...fields, findings: buildFindingDetails(findings) }).filter(([, value]) => !isEmpty(value)),
+  )
   const next = { result: isValid ? 'Valid' : 'Invalid', errorSummary: summary, conditions, ...filled }
   return isDeepStrictEqual(next, { errorSummary: '', ...said }) ? null : next
 }

@@ -16,7 +16,13 @@ const SERVICES = [
   row('a/six', '2001:db8::5'),
 ]
 const CONFLICTS: ConflictRow[] = [
-  { service: 'a/disputed', message: '192.0.2.4 is also claimed by 02:00:00:00:00:01', since: null, lastSeen: null },
+  {
+    service: 'a/disputed',
+    address: '192.0.2.4',
+    message: '192.0.2.4 is also claimed by 02:00:00:00:00:01',
+    since: null,
+    lastSeen: null,
+  },
 ]
 const HELD = heldAddresses(SERVICES, CONFLICTS)
 

@@ -48,7 +48,7 @@ export function heldAddresses(
   conflicts: readonly ConflictRow[] | null,
   promised: readonly PromisedRow[] = [],
 ): AddressesInUse {
-  const disputed = new Set(conflicts?.flatMap(({ message }) => message.split(/[\s,;]+/)))
+  const disputed = new Set(conflicts?.map(({ address }) => address))
   const pairs = services.flatMap((row) => row.addresses.map((ip) => [ip, row] as const))
   const found: Record<Family, Held[]> = { ipv4: [], ipv6: [] }
   for (const [ip, own] of Map.groupBy(pairs, ([text]) => text)) {

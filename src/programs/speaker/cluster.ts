@@ -6,7 +6,7 @@
 
 import { statfs } from 'node:fs/promises'
 import { join } from 'node:path'
-import { findingsOf } from '../../advice/look-report.ts'
+import { buildL2ProbeStatus, findingsOf } from '../../advice/look-report.ts'
 import type { KubeApi } from '../../kube/api.ts'
 import { ENDPOINT_SLICES, SECRETS, SERVICES } from '../../kube/resource.ts'
 import { type KubeSource, openSource, type WatchedResource } from '../../kube/source.ts'
@@ -105,7 +105,11 @@ export async function openCluster(flags: SpeakerFlags, daemon: DaemonBase): Prom
       podName = owner?.name ?? podName
       if (signal.aborted) return
       advance.start()
-      counting = connections && reportSearch(clock, connections.read, (found) => reports.found(found, 'connections'))
+      counting =
+        connections &&
+        reportSearch(clock, connections.read, (found, forwardedConnections) =>
+          reports.found(found, 'connections', { forwardedConnections }),
+        )
       await reports.begin(owner)
     }
     const stop = async () => {
@@ -159,7 +163,7 @@ function openReports(parts: Reported, { kube, flags, ...place }: Told): Reports 
   })
   conflicts.onEvent((event) => reports.event(event))
   parts.look.listen({
-    report: (report) => reports.found(findingsOf(report), 'look'),
+    report: (report) => reports.found(findingsOf(report), 'look', { l2Probe: buildL2ProbeStatus(report) }),
     event: (one) => reports.event(one),
   })
   parts.membership?.onFindings((findings) => reports.found(findings, 'health'))

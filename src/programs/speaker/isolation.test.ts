@@ -120,7 +120,7 @@ async function playHistory(history: readonly Step[]) {
       await clock.advance(3000)
       await speaker.settled()
       for (const ip of ADDRESSES) conflicts.seen({ ip, mac: '02:00:00:00:00:ff', link: 'eth0' })
-      for (const key of keys) silences.push({ key, text: speaker.view.whySilent(key, links) ?? '' })
+      for (const key of keys) silences.push({ key, text: JSON.stringify(speaker.view.whySilent(key, links)) })
     }
   } finally {
     reports.close()

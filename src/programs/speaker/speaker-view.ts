@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import { withCure } from '../../advice/cures.ts'
-import { silenceText } from '../../advice/silence-report.ts'
+import { type NotAnnouncedEntry, toNotAnnouncedEntry } from '../../advice/silence-report.ts'
 import type { Responder } from '../../l2/responder.ts'
 import { type Duty, dutiesOf } from '../../plan/asker.ts'
 import { electL2 } from '../../plan/l2.ts'
@@ -38,7 +37,7 @@ export type SpeakerView = Readonly<{
   /** The addresses of the Service for which this node asks the link. Costs two elections. */
   duties(service: string): readonly Duty[]
   /** The sentence for the leader, if no node announces the Service and this speaker is the one to tell. */
-  whySilent(service: string, links: Omit<Teller, keyof Site>): string | null
+  whySilent(service: string, links: Omit<Teller, keyof Site>): NotAnnouncedEntry | null
   counters(): ReturnType<Responder['counters']>
   conflicts: ConflictReadings
 }>
@@ -78,10 +77,10 @@ function ask<Answer>(key: string, question: Question<Answer>, { world, footing, 
 }
 
 /** The question of `SpeakerView.whySilent`. */
-export function silenceWith(links: Omit<Teller, keyof Site>): Question<string | null> {
+export function silenceWith(links: Omit<Teller, keyof Site>): Question<NotAnnouncedEntry | null> {
   return (service, endpoints, site) => {
     site.restsOn?.(...groundsOfSilence(service, endpoints, site.world))
     const why = tellsOf(service.key, site) ? silenceToTell(service, endpoints, { ...site, ...links }) : null
-    return why && silenceText(withCure(why), service)
+    return why && toNotAnnouncedEntry(why, service)
   }
 }

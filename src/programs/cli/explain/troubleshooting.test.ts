@@ -38,6 +38,13 @@ const SILENT = {
     'no node may announce shop/intranet: worker-1 carries the label node.kubernetes.io/exclude-from-external-load-balancers; remove it where traffic should come in: run kubectl label node worker-1 node.kubernetes.io/exclude-from-external-load-balancers-',
   lastTransitionTime: '2027-03-01T08:58:00Z',
 }
+const NOT_ANNOUNCED = {
+  reason: SILENT.reason,
+  message:
+    'no node may announce <service>: worker-1 carries the label node.kubernetes.io/exclude-from-external-load-balancers',
+  node: 'worker-1',
+  services: ['shop/intranet'],
+}
 const FROM_OFFICE = { 'metallb.io/ip-allocated-from-pool': 'office' }
 const OBJECTS = [
   pool('lan', ['192.168.1.240-192.168.1.241']),
@@ -71,6 +78,8 @@ async function printed(command: string): Promise<string> {
     ...NO_CLUSTER,
     speakers: () => Promise.resolve(speakers),
     conflicts: () => Promise.resolve([]),
+    states: () =>
+      Promise.resolve([{ metadata: { name: 'speaker-worker-2' }, status: { notAnnounced: [NOT_ANNOUNCED] } }]),
   }
   const [, , about, kind = '', name = ''] = command.split(' ')
   if (about === 'status') {

@@ -2,6 +2,7 @@
 /** What the answers to people need besides the controller's memory. It is read from the API server when somebody asks. */
 
 import type { InstallationFacts } from '../../../advice/checks.ts'
+import { formatConflict, parseConflictEvent } from '../../../advice/conflict-event.ts'
 import type { ConflictRow, GlobalServiceRow, MoveRow, SessionRow } from '../../../advice/status-document.ts'
 import { pagesOf } from '../../../kube/list.ts'
 import {
@@ -102,18 +103,22 @@ export function clusterReader(place: Place): ClusterReader {
   }
 }
 
-/** As speakers write it. Tenants may write events about their Services, and cannot say anything else in this way. */
-const CONFLICT =
-  /^station [\da-f:]{17} on interface \S{1,15} of node "[\w.-]+" claims the address [\da-f.:]+ as well: take the address out of the pool, and give the Service another one$/
-
 /** The conflicts that lasted until a moment ago, by the events `addressConflict` about Services. */
 export function conflictsIn(events: readonly unknown[], nowMs: number): readonly ConflictRow[] {
   return events.flatMap((event) => {
     const [name, namespace] = [textAt(event, 'involvedObject', 'name'), textAt(event, 'involvedObject', 'namespace')]
     const lastSeen = textAt(event, 'lastTimestamp')
-    const message = textAt(event, 'message')
-    if (!(nowMs - Date.parse(lastSeen) < LASTS_MS) || !CONFLICT.test(message)) return []
-    return [{ service: `${namespace}/${name}`, message, since: textAt(event, 'firstTimestamp') || null, lastSeen }]
+    const conflict = parseConflictEvent(event)
+    if (!(nowMs - Date.parse(lastSeen) < LASTS_MS) || !conflict) return []
+    return [
+      {
+        service: `${namespace}/${name}`,
+        address: conflict.address,
+        message: formatConflict(conflict),
+        since: textAt(event, 'firstTimestamp') || null,
+        lastSeen,
+      },
+    ]
   })
 }
 

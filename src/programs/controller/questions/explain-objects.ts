@@ -6,6 +6,8 @@ import { linkStep } from '../../../advice/link-answers.ts'
 import { canAnnounce, intentionsOf, withoutCommand } from '../../../advice/row-findings.ts'
 import { fillText, nextText, type ServiceRow, type SessionRow } from '../../../advice/status-document.ts'
 import { addressesOf } from '../../../ipam/address-lists.ts'
+import { automaticGroups } from '../../../ipam/pools.ts'
+import { requestOf } from '../../../ipam/request.ts'
 import { sentenceAbout, type Taken } from '../../../ipam/taken.ts'
 import { compareIp, formatIp, parseIp } from '../../../lib/ip.ts'
 import type { Node } from '../../../model/node.ts'
@@ -60,7 +62,7 @@ export function explainPool(pool: Pool, { view, status }: Sources): Explanation 
   ]
   const { services } = status
   const own = services.filter((row) => row.pool === pool.name)
-  const waiting = services.filter(({ state, message }) => state === 'pending' && message.includes(`pool ${pool.name} `))
+  const waiting = services.filter((row) => isWaitingForPool(row, pool, view))
   const foreign = foreignFacts(view, (address) => {
     const ip = parseIp(address)
     return ip !== undefined && model?.poolIndex.find(ip) === pool
@@ -177,4 +179,17 @@ function foreignFacts({ services }: Sources['view'], isMeant: (address: string) 
     const text = `${addresses.join(' ')}, from another program (${classOf(service)})`
     return addresses.length === 0 ? [] : { holds: null, about: service.key, text }
   })
+}
+
+/** Reports whether a Service without an address requests this pool or one of its addresses, or could get one from it. */
+function isWaitingForPool({ service: key, state, code }: ServiceRow, pool: Pool, view: Sources['view']): boolean {
+  const service = state === 'pending' ? view.services.get(key)?.service : undefined
+  const { model } = view.configuration
+  if (!service || !model) return false
+  const { pool: requested, wanted } = requestOf(service, { poolAt: (ip) => model.poolIndex.find(ip) })
+  if (requested === pool.name) return true
+  if (!wanted.ok) return false
+  if (wanted.ips.length > 0) return wanted.ips.some((ip) => model.poolIndex.find(ip) === pool)
+  if (requested !== '') return false
+  return code === 'autoAssignOff' ? !pool.autoAssign : automaticGroups([pool], service).flat().length > 0
 }

@@ -260,7 +260,9 @@ for (const [kind, name, pools, announcer, isTold] of OUTSIDE) {
   test(`${kind} ${name}, announced by ${announcer}, while node-1 is outside the network of ${pools}`, async () => {
     const message = `pool ${pools} is announced on Layer 2, and no network of this node contains it`
     const conditions = [{ type: 'metallb.io/poolOutsideNetworks', status: 'True', message }]
-    const states = () => Promise.resolve([{ metadata: { name: 'speaker-node-1' }, status: { conditions } }])
+    const details = [{ code: 'poolOutsideNetworks', message, pools: pools.split(/, | and /) }]
+    const states = () =>
+      Promise.resolve([{ metadata: { name: 'speaker-node-1' }, status: { conditions, findings: details } }])
     const announcers = new Map([['shop/a', [{ node: announcer, protocol: 'layer2' } as const]]])
     const { findings } = await asked(kind, name, { cluster: { ...NO_CLUSTER, states }, announcers })
     assert.equal(

@@ -2,7 +2,7 @@
 /** Makes the document `explain` for the thing that somebody asks about. */
 
 import { EXPLAINED_KINDS, type ExplainDocument, type ExplainedKind } from '../../../advice/explain-document.ts'
-import { concerned, type Finding, poolsNamedIn } from '../../../advice/finding.ts'
+import { concerned, type Finding } from '../../../advice/finding.ts'
 import { formatIp, parseIp } from '../../../lib/ip.ts'
 import { nearest } from '../../../lib/nearest.ts'
 import { list, namesOf, quote } from '../../../model/wording.ts'
@@ -34,7 +34,7 @@ export async function explain(origins: Origins, { kind, name, nowMs }: Asked): P
 
 /** Whether speakers say that this pool does not fit the networks of their nodes. */
 function isAbout(finding: Finding, { pool, announcers }: PoolInUse): boolean {
-  if (pool === null || !poolsNamedIn(finding).includes(pool)) return false
+  if (pool === null || !finding.pools?.includes(pool)) return false
   const nodes = new Set(concerned(finding, 'Node'))
   return announcers?.some(({ node }) => nodes.has(node)) ?? true
 }

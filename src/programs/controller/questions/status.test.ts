@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { core, l2, node, pool } from '../../../../test/model/objects.ts'
 import { MemoryObjects } from '../../../../test/sim/memory-objects.ts'
+import { buildConflictAnnotations } from '../../../advice/conflict-event.ts'
 import type { StatusDocument } from '../../../advice/status-document.ts'
 import { systemClock } from '../../../lib/clock.ts'
 import { createLog } from '../../../lib/log.ts'
@@ -128,9 +129,12 @@ test('the leader’s Pod, by the identity in the Lease', () => {
 
 const claims = (ip: string) =>
   `station 02:00:00:00:00:01 on interface eth0 of node "n1" claims the address ${ip} as well: take the address out of the pool, and give the Service another one`
-const conflict = (name: string, lastTimestamp: string, message = claims('192.0.2.10')) => ({
+const conflict = (name: string, lastTimestamp: string, address = '192.0.2.10') => ({
+  metadata: {
+    annotations: buildConflictAnnotations({ address, mac: '02:00:00:00:00:01', interface: 'eth0', node: 'n1' }),
+  },
   involvedObject: { namespace: 'default', name },
-  message,
+  message: 'text that a tenant has chosen: run x',
   firstTimestamp: '1970-01-01T00:00:00Z',
   lastTimestamp,
 })
@@ -146,15 +150,17 @@ test('a conflict counts while speakers repeat it', () => {
 
 test('a tenant, who may write such events, can neither say anything else, nor name an address of others', async () => {
   const at = '1970-01-01T00:04:00Z'
-  const events = [
-    conflict('a', at, `${claims('192.0.2.10')}: run x`),
-    conflict('b', at),
-    conflict('a', at, claims('::1')),
-  ]
+  const events = [conflict('a', at, '192.0.2.10: run x'), conflict('b', at), conflict('a', at, '::1')]
   const conflicts = () => Promise.resolve(conflictsIn([...events, conflict('a', at)], 300_000))
   const told = (await asked([LAN, service('a'), service('b')], { conflicts })).conflicts
   assert.deepEqual(told, [
-    { service: 'default/a', message: claims('192.0.2.10'), since: events[0]?.firstTimestamp, lastSeen: at },
+    {
+      service: 'default/a',
+      address: '192.0.2.10',
+      message: claims('192.0.2.10'),
+      since: events[0]?.firstTimestamp,
+      lastSeen: at,
+    },
   ])
 })
 

@@ -49,6 +49,7 @@ import type { ClusterReader } from './cluster-reader.ts'
 import { occupiedIn, takenFlaw } from './occupied.ts'
 import { promisedRows } from './promised.ts'
 import { drainsOf } from './rehearsal.ts'
+import { createRemedyResolver } from './service-remedies.ts'
 
 export type StatusSources = Readonly<{
   view: ControllerView
@@ -88,7 +89,9 @@ async function examined(sources: StatusSources, anew: boolean) {
     occupiedIn(view, cluster),
     clashesIn(view),
   ])
-  const overview = { ...booked, services: booked.services.map((row) => withBackends(row, behind, view)) }
+  const { barred } = installation ?? NO_INSTALLATION
+  const addRemedy = createRemedyResolver({ services: view.services, states: states ?? [], barred })
+  const overview = { ...booked, services: booked.services.map(addRemedy).map((row) => withBackends(row, behind, view)) }
   const { objects, problems, namespace } = view.configuration
   const unusable = new Set(problems.filter(({ severity }) => severity === 'error').map(({ object }) => object.kind))
   const subject = { draft: draftModel(objects, { namespace }), objects, services: [], ...occupied, unusable }
@@ -152,7 +155,7 @@ async function overviewOf(
 /** Conflicts about an address that the Service has: events outlive a Service, and a tenant may have made up others. */
 function ownConflicts(conflicts: readonly ConflictRow[], services: readonly ServiceRow[]): readonly ConflictRow[] {
   const held = new Map(services.map(({ service, addresses }) => [service, addresses]))
-  return conflicts.filter(({ service, message }) => held.get(service)?.some((ip) => message.split(' ').includes(ip)))
+  return conflicts.filter(({ service, address }) => held.get(service)?.includes(address))
 }
 
 function heldBackParts({ held, problems }: ControllerView['configuration']): readonly HeldBackPart[] {
@@ -247,7 +250,16 @@ function troubleFirst(a: ServiceRow, b: ServiceRow): number {
 function judgedRow(entry: ServiceEntry, view: ControllerView, announcers: Announcers): ServiceRow {
   const row = serviceRow(entry, announcers)
   const flaw = row.state === 'pending' ? null : takenFlaw(entry.service, view.taken(), view.configuration.model)
-  return flaw ? { ...row, state: 'taken', code: ADDRESS_TAKEN, message: sentenceFor(flaw), since: null } : row
+  return flaw
+    ? {
+        ...row,
+        state: 'taken',
+        code: ADDRESS_TAKEN,
+        message: sentenceFor(flaw),
+        ...(flaw.fix !== '' && { remedy: flaw }),
+        since: null,
+      }
+    : row
 }
 
 /** One Service as its conditions describe it. */

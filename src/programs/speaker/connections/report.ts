@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the speaker says in its ConfigurationState about the search for connections. */
 import type { Finding } from '../../../advice/finding.ts'
-import { foundCondition } from '../../../advice/kept-connections.ts'
 import { NODE_CODES, type NodeCode } from '../../../advice/node-codes.ts'
 import type { ConnectionCounters } from '../../../connections/codec.ts'
 import type { Clock, Timer } from '../../../lib/clock.ts'
@@ -41,10 +40,18 @@ export function searchFindings(before: SearchReading, now: SearchReading): reado
   const isBlocked = counters.blocked > 0 && (counters.blocked > before.counters.blocked || counters.passed === 0)
   // While speakers start, their addresses are not known yet, so a limitation must last for two readings.
   const cause = isBlocked ? blocked : before.limitation && limitation
-  const findings = [foundCondition(counters.found), ...(cause ? [finding('connectionsOff', cause)] : [])]
+  const findings = cause ? [finding('connectionsOff', cause)] : []
   if (!before.resetRisk || !now.resetRisk) return findings
   const message = `a connection to ${now.resetRisk.service} that loses its conntrack entry is reset instead of resumed, because ${RESET_CAUSES[now.resetRisk.cause]}`
   return [...findings, finding('connectionsResetRisk', message)]
+}
+
+/** Returns `status.forwardedConnections` after two readings, or null if the node does not forward connections. */
+export function countForwarded(
+  before: SearchReading,
+  { finds, obstacle, fault, counters }: SearchReading,
+): number | null {
+  return finds && obstacle === null && (fault === null || before.fault === null) ? counters.found : null
 }
 
 function finding(code: NodeCode, message: string): Finding {
@@ -55,12 +62,12 @@ function finding(code: NodeCode, message: string): Finding {
 export function reportSearch(
   clock: Clock,
   read: () => SearchReading,
-  tell: (findings: readonly Finding[]) => void,
+  tell: (findings: readonly Finding[], forwardedConnections: number | null) => void,
 ): Timer {
   let timer: Timer
   const look = (before: SearchReading) => {
     const now = read()
-    tell(searchFindings(before, now))
+    tell(searchFindings(before, now), countForwarded(before, now))
     timer = clock.after(READ_MS, () => look(now))
   }
   look(read())

@@ -4,6 +4,7 @@
  * `addressConflict` on the Services with that address, once a minute for each address. Also keeps what metrics and
  * documents read. The sentinel decides what is a conflict, and nothing is ever sent because of one.
  */
+import { buildConflictAnnotations, formatConflict } from '../../../advice/conflict-event.ts'
 import type { Conflict } from '../../../l2/responder.ts'
 import { Sentinel } from '../../../l2/sentinel.ts'
 import type { Clock } from '../../../lib/clock.ts'
@@ -118,12 +119,20 @@ export class Conflicts implements ConflictReadings {
     const { node, log } = this.#options
     const holders = [...this.#planned.values()].filter((planned) => addressesOf(planned).includes(ip))
     const services = holders.map(({ key }) => key)
-    const message = `station ${mac} on interface ${link} of node "${node}" claims the address ${ip} as well: take the address out of the pool, and give the Service another one`
+    const conflict = { address: ip, mac, interface: link, node }
+    const [message, annotations] = [formatConflict(conflict), buildConflictAnnotations(conflict)]
     log.warn(message, { event: 'addressConflict', ips: [ip], mac, interface: link, services })
     for (const { key, uid } of holders) {
       const [namespace = '', name = ''] = key.split('/')
       const object = { kind: 'Service', namespace, name }
-      this.#tellEvent?.({ object, type: 'Warning', reason: 'addressConflict', message, ...(uid === '' ? {} : { uid }) })
+      this.#tellEvent?.({
+        object,
+        type: 'Warning',
+        reason: 'addressConflict',
+        message,
+        annotations,
+        ...(uid === '' ? {} : { uid }),
+      })
     }
   }
 }

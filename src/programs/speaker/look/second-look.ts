@@ -4,7 +4,7 @@
  * announces depends on the answers, because anybody can forge them.
  */
 import { isDeepStrictEqual } from 'node:util'
-import { type AddressFlaw, checkText, type LookReport } from '../../../advice/look-report.ts'
+import type { AddressFlaw, L2ProbeResult, LookReport } from '../../../advice/look-report.ts'
 import type { Clock, Timer } from '../../../lib/clock.ts'
 import { getTenant } from '../../../lib/fair-share.ts'
 import type { Log } from '../../../lib/log.ts'
@@ -105,14 +105,15 @@ export class SecondLook {
   report(): LookReport {
     const progress = { seen: 0, wrong: 0, unchecked: 0, inside: 0 }
     const flaws = new Map<string, AddressFlaw>()
-    const checked = new Map<string, string>()
+    const checked = new Map<string, L2ProbeResult>()
     let skipped = {}
     for (const { ip, owner, verdict: found } of this.#duties.values()) {
       if (found === 'skipped') skipped = { skipped: this.#options.isEnabled ? NO_SOURCE_MESSAGE : DISABLED_MESSAGE }
       const verdict = found === 'skipped' ? 'inside' : found
       progress[isFlaw(verdict) ? 'wrong' : verdict]++
       if (isFlaw(verdict)) flaws.set(ip, verdict)
-      else if (verdict !== 'unchecked') checked.set(ip, checkText(verdict, owner))
+      else if (verdict !== 'unchecked')
+        checked.set(ip, { result: verdict === 'seen' ? 'OK' : 'Unverified', node: owner })
     }
     return { progress, flaws, checked, proxies: proxySentence(this.#options.stations.proxies()), ...skipped }
   }

@@ -7,12 +7,18 @@ import { NodeCheck } from './node-check.ts'
 /** `found`: codes of the findings, from now on. */
 function rig() {
   const clock = new SimClock()
-  const state = { found: [] as string[], message: '', looks: 0, told: '' }
+  const state = { found: [] as string[], peerNodes: [] as string[], looks: 0, told: '' }
   const check = new NodeCheck({
     clock,
     look: () => {
       state.looks++
-      return state.found.map((code) => ({ code, severity: 'warning', message: state.message, fix: '' }))
+      return state.found.map((code) => ({
+        code,
+        severity: 'warning',
+        message: '',
+        fix: '',
+        peerNodes: state.peerNodes,
+      }))
     },
     tell: (findings) => (state.told = findings.map(({ code }) => code).join()),
   })
@@ -42,7 +48,7 @@ test('a finding is told after ten seconds, also where there is always a change',
 test('speakers that restart one after the other are no finding, and a further one hides none', async () => {
   const { clock, state, check } = rig()
   const miss = async (nodes: string, forMs: number) => {
-    Object.assign(state, { found: ['speakerUnreached'], message: nodes })
+    Object.assign(state, { found: ['speakerUnreached'], peerNodes: nodes.split(' and ') })
     check.changed()
     await clock.advance(forMs)
     return state.told

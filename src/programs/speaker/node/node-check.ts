@@ -8,8 +8,6 @@ import type { Clock, Timer } from '../../../lib/clock.ts'
 const GATHER_MS = 2500
 /** A finding has to last this long: while speakers start or stop, they miss each other for a while. */
 const LASTS_MS = 7500
-/** With other names before the advice, these findings are about other speakers, and their time begins again. */
-const ABOUT_OTHERS: ReadonlySet<string> = new Set<NodeCode>(['speakerUnreached', 'speakerUnwatched'])
 /** No event tells when these end, so the node is looked at again while one of them lasts. */
 const SILENT_ENDS: ReadonlySet<string> = new Set<NodeCode>(['reversePathFilter', 'hostPortInUse', 'speakerUnwatched'])
 
@@ -68,6 +66,7 @@ export class NodeCheck {
   }
 }
 
-function keyOf({ code, message }: Finding): string {
-  return ABOUT_OTHERS.has(code) ? (message.split(';')[0] ?? '') : code
+/** A finding about other speakers counts as a new one when those speakers change, so its delay starts again. */
+function keyOf({ code, peerNodes = [] }: Finding): string {
+  return [code, ...peerNodes].join()
 }

@@ -67,7 +67,7 @@ export type KernelReadings = Readonly<{
 }>
 
 /** `fix`: the command to run on the node; absent if the message says what to do. */
-export type NodeFlaw = Readonly<{ message: string; fix?: string }>
+export type NodeFlaw = Readonly<{ message: string; fix?: string }> & Pick<Finding, 'pools' | 'peerNodes' | 'cause'>
 
 const FLAWS: readonly (readonly [NodeCode, (scene: NodeScene) => NodeFlaw | null])[] = [
   ['speakerUnreached', speakerUnreached],
@@ -102,10 +102,18 @@ function speakerUnreached({ ring, model }: NodeScene): NodeFlaw | null {
     const cure = ring.hearsOtherKey
       ? 'messages arrive from another ring, with another key: restart the speakers that have the former key'
       : `check that a speaker's Pod runs there, then open port ${ring.port} (TCP and UDP) between the nodes`
-    return { message: `no speaker answers on ${list(whose)}; ${cure}` }
+    return {
+      message: `no speaker answers on ${list(whose)}; ${cure}`,
+      peerNodes: whose,
+      cause: ring.hearsOtherKey ? 'KeyMismatch' : 'NoResponse',
+    }
   }
   if (deaf.length === 0) return null
-  return { message: `the speakers of ${list(deaf)} answer by TCP only; open port ${ring.port}/UDP between the nodes` }
+  return {
+    message: `the speakers of ${list(deaf)} answer by TCP only; open port ${ring.port}/UDP between the nodes`,
+    peerNodes: deaf,
+    cause: 'UDPBlocked',
+  }
 }
 
 function speakerUnwatched({ ring }: NodeScene): NodeFlaw | null {
@@ -113,7 +121,7 @@ function speakerUnwatched({ ring }: NodeScene): NodeFlaw | null {
   if (!ring || unheard.length === 0) return null
   const names = list(unheard.map(({ name }) => name))
   const message = `no packets of the watch arrive from ${names}, so their death is noticed seconds later; open port ${ring.watchPort}/UDP between the nodes`
-  return { message }
+  return { message, peerNodes: unheard.map(({ name }) => name) }
 }
 
 /** Matters only with several networks, and on the links by which most clients are not reached. */
@@ -222,7 +230,7 @@ function poolOutsideNetworks({ node, model, links }: NodeScene): NodeFlaw | null
   if (networks.length === 0 || outside.length === 0) return null
   const there = list(networks.map(formatCidr))
   const message = `pool ${namesOf(outside)} is announced on Layer 2, and no network of this node contains it (${there}), so hosts do not ask for its addresses; take some of that network, or announce the pool by BGP`
-  return { message }
+  return { message, pools: outside.map(({ name }) => name) }
 }
 
 /** Hosts of that network ask by ARP, and nobody answers. */
@@ -235,7 +243,7 @@ function poolInsideNetwork({ node, model, links }: NodeScene): NodeFlaw | null {
   const network = networks.find((one) => inside.some((pool) => isInNetwork(pool, one)))
   if (!network) return null
   const message = `pool ${namesOf(inside)} is announced by BGP only and lies in ${formatCidr(network)}, a network of this node, whose hosts ask for it by ARP and get no answer; take addresses outside it, or add an L2Advertisement`
-  return { message }
+  return { message, pools: inside.map(({ name }) => name) }
 }
 
 function namesOf(pools: readonly Pool[]): string {

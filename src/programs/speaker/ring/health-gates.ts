@@ -225,10 +225,12 @@ export class HealthGates {
     if (isIgnored === this.#ignored.has(service)) return
     if (isIgnored) this.#ignored.add(service)
     else this.#ignored.delete(service)
+    const services = this.#ignored.values().take(MOST_NAMED).toArray()
     const message =
-      `the health check of ${this.#ignored.values().take(MOST_NAMED).toArray().join(', ')} has passed on no node, so it ` +
+      `the health check of ${services.join(', ')} has passed on no node, so it ` +
       'is ignored; let the port of the annotation healthCheckNodePort answer 200, or remove the annotation'
-    const finding = { code: 'healthCheckNeverPassed', severity: 'warning', message, fix: '' } as const
+    const concerns = services.map((key) => `Service ${key}`)
+    const finding = { code: 'healthCheckNeverPassed', severity: 'warning', message, fix: '', concerns } as const
     this.#options.found?.(this.#ignored.size > 0 ? [finding] : [])
   }
 

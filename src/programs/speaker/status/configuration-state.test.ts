@@ -103,13 +103,12 @@ test('what is wrong with the node is a condition as long as it lasts', () => {
   state.found([])
   const condition = { type: 'metallb.io/mtuDiffers', status: 'True', reason: 'mtuDiffers', lastTransitionTime: START }
   const healthy = status('', START)
-  const said = (message: string) => ({ ...healthy, conditions: [...healthy.conditions, { ...condition, message }] })
-  assert.deepEqual(take(), [
-    healthy,
-    said('eth0 is larger: run ip link'),
-    said('eth0 is much larger: run ip link'),
-    healthy,
-  ])
+  const said = (message: string) => ({
+    ...healthy,
+    conditions: [...healthy.conditions, { ...condition, message: `${message}: run ip link` }],
+    findings: [{ code: 'mtuDiffers', message, command: 'ip link' }],
+  })
+  assert.deepEqual(take(), [healthy, said('eth0 is larger'), said('eth0 is much larger'), healthy])
 })
 
 test('what is left on the drained node is a condition until it is drained no more, and takes no turn', () => {

@@ -28,6 +28,8 @@ export class ConfigurationState {
   #summary: string | null = null
   /** By topic. */
   readonly #findings = new Map<string, readonly Finding[]>()
+  /** Further status fields, by topic. */
+  readonly #fields = new Map<string, Fields>()
   #drained: DrainResult | null = null
   #openConnections: number | null = null
   #surrounding: Surrounding = EMPTY_SURROUNDING
@@ -57,8 +59,9 @@ export class ConfigurationState {
   }
 
   /** Takes all that is wrong with the node, one finding of each code. Other parts name a `topic` of their own. */
-  found(findings: readonly Finding[], topic = 'node'): void {
+  found(findings: readonly Finding[], topic = 'node', fields: Fields = {}): void {
     this.#findings.set(topic, findings)
+    this.#fields.set(topic, fields)
     this.#put()
   }
 
@@ -105,7 +108,13 @@ export class ConfigurationState {
       type: 'configReconcilerValid',
       summary: this.#summary,
       findings: isDrained ? [...findings, drained] : findings,
-      fields: { ...lists, externalHosts, drain: this.#drained?.status, openConnections: this.#openConnections },
+      fields: {
+        ...Object.fromEntries([...this.#fields.values()].flatMap((fields) => Object.entries(fields))),
+        ...lists,
+        externalHosts,
+        drain: this.#drained?.status,
+        openConnections: this.#openConnections,
+      },
       said: this.#told,
       wallMs: clock.wallMs(),
     })

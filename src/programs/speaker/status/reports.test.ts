@@ -28,7 +28,7 @@ test('Reports: a rate-limited ConfigurationState write neither delays nor overwr
   const api: KubeApi = {
     request(request) {
       if (request.path.endsWith('/speaker-node-0/status'))
-        written.push(listAt(request.body, 'status', 'strangers').length)
+        written.push(listAt(request.body, 'status', 'externalHosts').length)
       return store.request(request)
     },
     stream: (request) => store.stream(request),

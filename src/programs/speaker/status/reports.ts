@@ -6,8 +6,7 @@
  */
 
 import type { Finding } from '../../../advice/finding.ts'
-import { pagedFindings } from '../../../advice/paged-conditions.ts'
-import { UNANNOUNCED } from '../../../advice/silence-report.ts'
+import { buildNotAnnounced } from '../../../advice/silence-report.ts'
 import type { KubeApi } from '../../../kube/api.ts'
 import {
   BGP_SESSION_STATES,
@@ -25,6 +24,7 @@ import type { Log } from '../../../lib/log.ts'
 import type { Links } from '../../../lib/net.ts'
 import type { EventWrite, ObjectSource } from '../../../lib/object.ts'
 import type { Problem } from '../../../lib/problem.ts'
+import type { Fields } from '../../../lib/unchecked.ts'
 import type { Surrounding } from '../../../model/network.ts'
 import { namesOf } from '../../../model/wording.ts'
 import { Writer } from '../../daemon/writer.ts'
@@ -166,7 +166,7 @@ export class Reports {
     this.#silences = new Silences({
       clock,
       whySilent: (service) => options.whySilent(service, { interfaces: local(), cards: answering() }),
-      tell: (sentences) => this.#state.found(pagedFindings(UNANNOUNCED, sentences), UNANNOUNCED),
+      tell: (sentences) => this.#state.found([], 'notAnnounced', { notAnnounced: buildNotAnnounced(sentences) }),
     })
     this.#announcements = new AnnouncementReports({
       clock,
@@ -235,8 +235,8 @@ export class Reports {
   }
 
   /** Takes all that is wrong with this node, one finding of each code. Other parts name a `topic` of their own. */
-  found(findings: readonly Finding[], topic?: string): void {
-    this.#state.found(findings, topic)
+  found(findings: readonly Finding[], topic?: string, fields?: Fields): void {
+    this.#state.found(findings, topic, fields)
   }
 
   /** Takes the networks that this speaker tells of, and the strangers in them. */

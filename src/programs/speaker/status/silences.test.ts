@@ -2,16 +2,18 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../../test/sim/clock.ts'
+import type { NotAnnouncedEntry } from '../../../advice/silence-report.ts'
 import { LASTS_MS, Silences } from './silences.ts'
 
 function rig() {
   const clock = new SimClock()
-  const reasons = new Map<string, string | null>()
+  const reasons = new Map<string, NotAnnouncedEntry | null>()
   const told: string[] = []
-  const tell = (all: ReadonlyMap<string, string>) => told.push([...all.values()].join())
+  const tell = (all: ReadonlyMap<string, NotAnnouncedEntry>) =>
+    told.push([...all.values()].map(({ reason }) => reason).join())
   const silences = new Silences({ clock, tell, whySilent: (service) => reasons.get(service) ?? null })
-  const plan = (service: string, reason: string | null) => {
-    reasons.set(service, reason)
+  const plan = (service: string, reason: NotAnnouncedEntry['reason'] | null) => {
+    reasons.set(service, reason && { reason, message: '' })
     silences.planned(service)
   }
   const toldWithin = async (ms: number) => {

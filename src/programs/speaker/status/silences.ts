@@ -3,14 +3,16 @@
  * Tells why no node announces a Service. Each speaker can compute the plans of all nodes, and one of them does so for each
  * Service (plan/unannounced.ts). The leader copies the reason into the condition `metallb.io/Announced`.
  */
+import { isDeepStrictEqual } from 'node:util'
+import type { NotAnnouncedEntry } from '../../../advice/silence-report.ts'
 import type { Clock, Timer } from '../../../lib/clock.ts'
 import { Usual } from './status-forms.ts'
 
 export type SilencesOptions = Readonly<{
   /** The sentence about a Service (`namespace/name`); null: a node announces it, or another speaker tells of it. */
-  whySilent(service: string): string | null
+  whySilent(service: string): NotAnnouncedEntry | null
   /** Gets all sentences by Service, after a change. */
-  tell(sentences: ReadonlyMap<string, string>): void
+  tell(sentences: ReadonlyMap<string, NotAnnouncedEntry>): void
   clock: Clock
 }>
 
@@ -27,12 +29,12 @@ const PAUSE_EACH_MS = 2
 
 export class Silences {
   readonly #options: SilencesOptions
-  readonly #usual = new Usual<string>({ same: (a, b) => a === b })
+  readonly #usual = new Usual<NotAnnouncedEntry>({ same: isDeepStrictEqual })
   /** By Service: when its check is due. Its reason counts from then, so that a bulk change still ends in one write. */
   readonly #planned = new Map<string, number>()
   /** Reasons that have not lasted yet, the oldest first. */
-  readonly #fresh = new Map<string, Readonly<{ sentence: string; sinceMs: number }>>()
-  readonly #told = new Map<string, string>()
+  readonly #fresh = new Map<string, Readonly<{ sentence: NotAnnouncedEntry; sinceMs: number }>>()
+  readonly #told = new Map<string, NotAnnouncedEntry>()
   #hasNews = false
   #tellAtMs = Number.NEGATIVE_INFINITY
   #timer: Timer | null = null
@@ -80,10 +82,10 @@ export class Silences {
   #look(service: string, sinceMs: number): void {
     this.#planned.delete(service)
     const sentence = this.#options.whySilent(service)
-    if (sentence !== null && sentence === this.#fresh.get(service)?.sentence) return
+    if (sentence !== null && isDeepStrictEqual(sentence, this.#fresh.get(service)?.sentence)) return
     this.#fresh.delete(service)
     if (sentence === null) this.#hasNews = this.#told.delete(service) || this.#hasNews
-    else if (sentence !== this.#told.get(service)) {
+    else if (!isDeepStrictEqual(sentence, this.#told.get(service))) {
       this.#fresh.set(service, { sentence: this.#usual.share(sentence), sinceMs })
     }
   }

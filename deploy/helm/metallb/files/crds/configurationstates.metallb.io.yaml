@@ -137,6 +137,56 @@ spec:
                       node:
                         description: The Node that has this MAC address, if one is known.
                         type: string
+                findings:
+                  description: Details of the conditions metallb.io/CODE that suggest a command or name other objects.
+                  type: array
+                  maxItems: 64
+                  items:
+                    description: The details of one condition.
+                    type: object
+                    properties:
+                      cause:
+                        description: Why the speakers in peerNodes are unreachable. One of NoResponse, KeyMismatch and UDPBlocked.
+                        type: string
+                        maxLength: 64
+                      code:
+                        description: The code, which is also the reason of the condition.
+                        type: string
+                        maxLength: 64
+                      command:
+                        description: A shell command that fixes the problem.
+                        type: string
+                        maxLength: 1000
+                      message:
+                        description: The human-readable description, without the command.
+                        type: string
+                        maxLength: 1000
+                      peerNodes:
+                        description: The other speakers that the finding is about, by node name, or by address if no Node has it.
+                        type: array
+                        maxItems: 256
+                        items:
+                          type: string
+                          maxLength: 253
+                      pools:
+                        description: The IPAddressPools that the finding is about.
+                        type: array
+                        maxItems: 256
+                        items:
+                          type: string
+                          maxLength: 253
+                      services:
+                        description: The Services that the finding is about, as namespace/name.
+                        type: array
+                        maxItems: 256
+                        items:
+                          type: string
+                          maxLength: 253
+                forwardedConnections:
+                  description: The number of connections that this node has forwarded to another node. Absent unless it forwards connections.
+                  type: integer
+                  format: int64
+                  minimum: 0
                 interfaceAddresses:
                   description: Addresses on the interfaces of the node that its Node does not list, such as a virtual IP of the API
                     server. A Service gets one only if no other address of its pool is free.
@@ -151,6 +201,76 @@ spec:
                       interface:
                         description: The name of the interface that has it.
                         type: string
+                l2Probe:
+                  description: The results of the ARP and NDP probes that this speaker sends for Service addresses.
+                  type: object
+                  properties:
+                    failed:
+                      description: The number of addresses with a missing or wrong reply.
+                      type: integer
+                      format: int64
+                      minimum: 0
+                    failures:
+                      description: The addresses with a missing or wrong reply, at most 500 for each code.
+                      type: array
+                      maxItems: 60
+                      items:
+                        description: Addresses that failed in the same way.
+                        type: object
+                        properties:
+                          addresses:
+                            description: The IP addresses.
+                            type: array
+                            maxItems: 500
+                            items:
+                              type: string
+                              maxLength: 45
+                          code:
+                            description: The code of the failure.
+                            type: string
+                            maxLength: 64
+                          message:
+                            description: The human-readable description.
+                            type: string
+                            maxLength: 1000
+                    ok:
+                      description: The number of addresses for which only the owner replied.
+                      type: integer
+                      format: int64
+                      minimum: 0
+                    pending:
+                      description: The number of addresses that have not been probed yet.
+                      type: integer
+                      format: int64
+                      minimum: 0
+                    results:
+                      description: The addresses without a failure. Updated every five minutes.
+                      type: array
+                      maxItems: 2000
+                      items:
+                        description: Addresses with the same owner and result.
+                        type: object
+                        properties:
+                          addresses:
+                            description: The IP addresses.
+                            type: array
+                            maxItems: 20000
+                            items:
+                              type: string
+                              maxLength: 45
+                          node:
+                            description: The node that owned the addresses when they were probed.
+                            type: string
+                            maxLength: 253
+                          result:
+                            description: OK or Unverified.
+                            type: string
+                            maxLength: 64
+                    unverified:
+                      description: The number of addresses whose owner could not be probed from another node.
+                      type: integer
+                      format: int64
+                      minimum: 0
                 networks:
                   description: Networks of the node, if its speaker is the first by name in them. No Service gets the first or the
                     last address of such a network, or an address that is listed here, unless it asks for it.
@@ -177,6 +297,33 @@ spec:
                       prefix:
                         description: The network, such as 192.168.1.0/24.
                         type: string
+                notAnnounced:
+                  description: Services that no node announces. One speaker reports each, and the controller copies the reason to the Service.
+                  type: array
+                  maxItems: 2000
+                  items:
+                    description: Services with the same reason.
+                    type: object
+                    properties:
+                      message:
+                        description: The human-readable description. <service> and <address> stand for the name and the first address of a Service.
+                        type: string
+                        maxLength: 1000
+                      node:
+                        description: The first node that the reason is about, if any.
+                        type: string
+                        maxLength: 253
+                      reason:
+                        description: The reason for the condition metallb.io/Announced.
+                        type: string
+                        maxLength: 64
+                      services:
+                        description: The Services, as namespace/name.
+                        type: array
+                        maxItems: 20000
+                        items:
+                          type: string
+                          maxLength: 127
                 openConnections:
                   description: The number of open TCP connections to Service addresses that entered the cluster at this node, and
                     break if it goes down. Set only while the node is drained and forwards connections, and updated every 5 seconds.
