@@ -10,7 +10,7 @@ test('each folder of src/ has a map', () => {
   assert.deepEqual(unmapped(files()), [])
 })
 
-test('maps are short, and name files that exist', () => {
+test('the README of a source directory names only files that exist', () => {
   const paths = new Set(files())
   const rule = (path: string, text: string) => mapProblems(path, text, (named) => paths.has(named))
   assert.deepEqual(violations(rule, isMap), [])

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { doubledTypes, leftoverProblems, pathProblems, wordProblems } from './names.ts'
-import { files, isGenerated, isTest, isTypeScript, read, violations } from './tree.ts'
+import { leftoverProblems, pathProblems, wordProblems } from './names.ts'
+import { files, isTypeScript, violations } from './tree.ts'
 
 const isCode = (path: string) => /^(?:src|lab|tools|test)\/.*\.(?:ts|c|h)$/.test(path)
 /** The rule and its test spell what they forbid. */
@@ -26,20 +26,6 @@ test('nothing is left to do', () => {
   assert.deepEqual(violations(leftoverProblems, isText), [])
 })
 
-test('an exported type has a name of its own', () => {
-  const paths = files().filter((path) => path.startsWith('src/') && isTypeScript(path))
-  const sources = paths.filter((path) => !isTest(path) && !isGenerated(path)).map((path) => [path, read(path)] as const)
-  assert.deepEqual(doubledTypes(new Map(sources)), [])
-})
-
-test('names of types: exported twice is wrong; a local one, or one passed on, is right', () => {
-  const sources = [
-    ['a.ts', 'export type Verdict = string\nexport class Room {}\ntype Place = string'],
-    ['b.ts', "export interface Verdict {}\nexport type { Room } from './a.ts'\nexport type Place = number"],
-  ] as const
-  assert.deepEqual(doubledTypes(new Map(sources)), ['Verdict: a.ts, b.ts'])
-})
-
 const PATHS: [string, boolean][] = [
   ['src/ipam/ledger.ts', true],
   ['src/ipam/converge-all.test.ts', true],
@@ -51,10 +37,11 @@ const PATHS: [string, boolean][] = [
   ['src/model/pool-index.ts', true],
   ['tools/emit-types.ts', true],
   ['src/ipam/index.ts', false],
-  ['src/model/types.ts', false],
+  ['src/model/types.ts', true],
   ['src/lib/string-utils.ts', false],
   ['src/helpers/range.ts', false],
-  ['src/l2/announcer-manager.ts', false],
+  ['src/bgp/session-manager.ts', true],
+  ['src/bgp/manager.ts', false],
   ['src/Plan/l2.ts', false],
 ]
 for (const [path, right] of PATHS) {

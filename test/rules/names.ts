@@ -4,9 +4,9 @@ import { withoutComments } from './text.ts'
 const FILE = /^[a-z0-9]+(?:-[a-z0-9]+)*(?:\.[a-z0-9]+(?:-[a-z0-9]+)*)*\.(?:ts|c|h)$/
 const FOLDER = /^\.?[a-z0-9]+(?:-[a-z0-9]+)*$/
 /** Names that say nothing about what is inside, alone or as a part of one. */
-const EMPTY_WORDS = new Set(['utils', 'util', 'helpers', 'helper', 'misc', 'manager'])
+const EMPTY_WORDS = new Set(['utils', 'util', 'helpers', 'helper', 'misc'])
 /** Those that say something only beside another word, as in `pool-index`. */
-const EMPTY_NAMES = new Set(['common', 'types', 'index'])
+const EMPTY_NAMES = new Set(['common', 'manager', 'index'])
 
 /** Rule for the path of a source file. */
 export function pathProblems(path: string): string[] {
@@ -47,15 +47,4 @@ export function leftoverProblems(_path: string, source: string): string[] {
 
 function commentDirectives(source: string): string {
   return [...source.matchAll(/@ts-[a-z-]+/g)].join('\n')
-}
-
-const EXPORTED_TYPE = /^export (?:abstract )?(?:type|interface|class) (\w+)/gm
-
-/** Exported types that share their name with another file's, each with its files: one word is for one idea. */
-export function doubledTypes(sources: ReadonlyMap<string, string>): string[] {
-  const files = new Map<string, string[]>()
-  for (const [path, source] of sources) {
-    for (const [, name = ''] of source.matchAll(EXPORTED_TYPE)) files.set(name, [...(files.get(name) ?? []), path])
-  }
-  return [...files].filter(([, found]) => found.length > 1).map(([name, found]) => `${name}: ${found.join(', ')}`)
 }

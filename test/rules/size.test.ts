@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { sizeProblems } from './size.ts'
+import { countCodeLines, sizeProblems } from './size.ts'
 import { isGenerated, isTest, violations } from './tree.ts'
 
 const asked = (path: string) => /\.(?:ts|c|h)$/.test(path) && !isTest(path) && !isGenerated(path)
@@ -21,4 +21,20 @@ for (const [name, path, lines, right] of CASES) {
   test(`${name}: ${right ? 'right' : 'wrong'}`, () => {
     assert.equal(sizeProblems(path, 'x\n'.repeat(lines)).length, right ? 0 : 1)
   })
+}
+
+test('sizeProblems accepts a file that exceeds the limit only with its comments and blank lines', () => {
+  assert.deepEqual(sizeProblems('src/l2/a.ts', '// A comment.\nx\n\n'.repeat(400)), [])
+})
+
+const LINE_COUNTS = [
+  { name: 'skips blank lines', source: 'a\n\n  \nb\n', expected: 2 },
+  { name: 'skips line comments', source: '// One.\na\n  // Two.\n', expected: 1 },
+  { name: 'skips block comments', source: '/**\n * One.\n */\na\n  /* Two,\n  three. */\nb\n', expected: 2 },
+  { name: 'counts code that shares a line with a comment', source: 'a // One.\n/* Two. */ b\n', expected: 2 },
+  { name: 'counts a line that starts with a C dereference', source: '*out = 1;\n', expected: 1 },
+  { name: 'does not mistake a glob for a comment', source: "a('src/*')\nb\n/* One. */\nc", expected: 3 },
+]
+for (const { name, source, expected } of LINE_COUNTS) {
+  test(`countCodeLines ${name}`, () => assert.equal(countCodeLines(source), expected))
 }

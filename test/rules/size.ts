@@ -2,9 +2,21 @@
 const LIMIT = 400
 const LIB_LIMIT = 150
 
-/** Rule for hand-written code; the tables of tests and generated files may be as long as they are. */
+/** Matches a block comment that starts a line. The same characters later in a line may be part of a string, such as a glob. */
+const LEADING_BLOCK_COMMENT = /^[ \t]*\/\*[\s\S]*?\*\//gm
+
+/**
+ * Checks that a hand-written TypeScript or C file does not have too many lines of code, and returns one message if it does.
+ * Comments and blank lines are not counted (docs/dev/decisions/0026-file-size-limit.md).
+ */
 export function sizeProblems(path: string, source: string): string[] {
   const limit = path.startsWith('src/lib/') ? LIB_LIMIT : LIMIT
-  const lines = source.split('\n').length - (source.endsWith('\n') ? 1 : 0)
-  return lines <= limit ? [] : [`has ${lines} lines, the limit here is ${limit}: look for the second idea in it`]
+  const lines = countCodeLines(source)
+  return lines <= limit ? [] : [`has ${lines} lines of code, but the limit is ${limit}: split the file by responsibility`]
+}
+
+/** Counts the lines of TypeScript or C source that contain more than white space and comments. */
+export function countCodeLines(source: string): number {
+  const lines = source.replaceAll(LEADING_BLOCK_COMMENT, '').split('\n')
+  return lines.filter((line) => !/^\s*(?:\/\/|$)/.test(line)).length
 }
