@@ -15,29 +15,15 @@ import { hash } from 'node:crypto'
 import type { L2Advertisement } from '../model/advertisement.ts'
 import type { World } from './world.ts'
 
-/**
- * The candidates of an election, and the address (canonical text, the first one of the Service). `chosen`: the even
- * spread puts this candidate first.
- */
+/** The candidates of an election, and the address (canonical text, the first one of the Service). */
 export type Ballot = Pick<World, 'drained' | 'unaware'> &
-  Readonly<{ candidates: readonly string[]; ads: readonly L2Advertisement[]; ip: string; chosen?: string | undefined }>
+  Readonly<{ candidates: readonly string[]; ads: readonly L2Advertisement[]; ip: string }>
 
 /** The first of `rankingOf`, found without sorting; null: there are no candidates. */
 export function winnerOf(ballot: Ballot): string | null {
-  if (isChosen(ballot)) return ballot.chosen
   const first = firstOf(ballot)
   if (first === null || !ballot.drained?.has(first)) return first
   return firstOf({ ...ballot, candidates: ballot.candidates.filter((node) => mayInherit(node, ballot)) }) ?? first
-}
-
-function isChosen(ballot: Ballot): ballot is Ballot & Readonly<{ chosen: string }> {
-  return ballot.chosen !== undefined && ballot.candidates.includes(ballot.chosen)
-}
-
-/** The candidates between which only the hash decides. */
-export function rivalsOf(ballot: Ballot): string[] {
-  const heirs = ballot.candidates.filter((node) => mayInherit(node, ballot))
-  return withBestScore(heirs.length > 0 ? { ...ballot, candidates: heirs } : ballot)
 }
 
 /** Whether the node may take over from one that is drained. */
@@ -78,7 +64,7 @@ export function rankingOf(ballot: Ballot): string[] {
   const firstDrained = order.findIndex((node) => ballot.drained?.has(node))
   const heirs =
     firstDrained === -1 ? [] : [...order.slice(0, firstDrained), ...order.filter((node) => mayInherit(node, ballot))]
-  return [...new Set([...(isChosen(ballot) ? [ballot.chosen] : []), ...heirs, ...order])]
+  return [...new Set([...heirs, ...order])]
 }
 
 /** Tells for any other node whether it comes before `node` by score and hash. Each answer costs at most one hash. */

@@ -14,11 +14,11 @@ export const ALL_NODES: GroundTest = () => true
 export const FEW_SPEAKERS = 16
 
 /**
- * Whether grounds tell all that a change of the ring does. They do not with the even spread, or while a node is drained
+ * Whether grounds tell all that a change of the ring does. They do not while a node is drained
  * beside speakers that do not know of it: there, a third node decides which of two others comes first.
  */
-export function hasGrounds({ speakers, spread, drained, unaware }: World): boolean {
-  return speakers.size > FEW_SPEAKERS && !spread && !(drained?.size && unaware?.size)
+export function hasGrounds({ speakers, drained, unaware }: World): boolean {
+  return speakers.size > FEW_SPEAKERS && !(drained?.size && unaware?.size)
 }
 
 const listed = new WeakMap<ReadonlySet<string>, readonly string[]>()

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Layer 2: at most one node answers ARP and NDP for the addresses of a Service. This decides whether a node does. */
 import type { Claim } from '../l2/claims.ts'
-import { parseIp } from '../lib/ip.ts'
 import type { L2Advertisement } from '../model/advertisement.ts'
 import { hasAnnotation } from '../model/annotations.ts'
 import type { Endpoint } from '../model/endpoint.ts'
@@ -10,7 +9,7 @@ import type { AnnouncedService } from '../model/service.ts'
 import { list } from '../model/wording.ts'
 import { nodeAheadOf } from './ahead.ts'
 import { whyNotOnLayer2 } from './clusters.ts'
-import { type Ballot, rankingOf, rivalsOf, winnerOf } from './election.ts'
+import { type Ballot, rankingOf, winnerOf } from './election.ts'
 import {
   candidatesOf,
   explainUnusable,
@@ -25,7 +24,6 @@ import {
 } from './eligibility.ts'
 import { ALL_NODES, FEW_SPEAKERS } from './grounds.ts'
 import { type Silence, type SilenceReason, silence } from './silence.ts'
-import type { SpreadTicket } from './spread.ts'
 import type { Ground, GroundTest, Site, World } from './world.ts'
 
 /** `ahead`: the node that answers instead, if that is the reason; in a large ring any node that comes before this one. */
@@ -38,7 +36,7 @@ export function planL2(service: AnnouncedService, endpoints: readonly Endpoint[]
   if (!contest.ok) return contest.silence
   const mine = contest.ads.filter(({ nodes }) => nodes.has(node))
   if (mine.length === 0) return silence('noMatchingAdvertisement', nobodySelects(node, service, contest))
-  const ahead = world.spread ? null : nodeAheadOf(node, contest)
+  const ahead = nodeAheadOf(node, contest)
   if (ahead !== null) {
     restsOn?.(ahead)
     return behind(ahead, `node ${ahead} comes before ${node} for ${contest.ip}`, { node, contest })
@@ -92,15 +90,6 @@ export function surveyL2(service: AnnouncedService, endpoints: readonly Endpoint
   }
 }
 
-/** What the even spread has to know of a Service; null: no node can answer for it. */
-export function ticketOf(service: AnnouncedService, endpoints: readonly Endpoint[], world: World): SpreadTicket | null {
-  const contest = openContest(service, endpoints, world)
-  const ip = contest.ok && parseIp(contest.ip)
-  if (!contest.ok || !ip) return null
-  const rivals = rivalsOf(ballotOf(contest)).toSorted()
-  return rivals.length === 0 ? null : { text: contest.ip, ip, rivals }
-}
-
 /** A Service that can be announced. Only the choice of the node is open. */
 type Contest = Qualification &
   Entry &
@@ -152,13 +141,12 @@ function winsAgainst(owner: string, { service, endpoints }: Entry): GroundTest {
 }
 
 function ballotOf(contest: Contest): Ballot {
-  const { key, ads, ip, world } = contest
-  const { drained, unaware, spread } = world
+  const { ads, ip, world } = contest
+  const { drained, unaware } = world
   return {
     candidates: candidatesOf(contest),
     ads,
     ip,
-    chosen: spread?.ownerOf(key),
     ...(drained && { drained, unaware }),
   }
 }

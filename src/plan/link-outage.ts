@@ -16,7 +16,7 @@ import type { LinkOutage, Site, World } from './world.ts'
  * Returns the world with this node's drain and failback state as its peers last heard them. While all nodes keep their addresses,
  * acting on a change that the peers cannot hear of would leave an address with no owner, or with two.
  */
-export function restorePublishedState(world: World): World {
+function restorePublishedState(world: World): World {
   const { peers, published } = world.linkOutage ?? {}
   if (peers !== 'listed' || !published) return world
   const { node, isDrained } = published
@@ -34,7 +34,7 @@ export function planL2DuringOutage(service: AnnouncedService, endpoints: readonl
   const outage = world.linkOutage
   if (!outage || !plan.announce || isOnlyNode(site)) return plan
   const canOthersAnnounce = () =>
-    surveyL2(service, endpoints, { ...world, speakers: listOtherNodes(site), spread: undefined }).announcer !== null
+    surveyL2(service, endpoints, { ...world, speakers: listOtherNodes(site) }).announcer !== null
   const yields = outage.peers === 'announcing' || (outage.peers === 'unreachable' && world.drained?.has(node))
   if (yields && canOthersAnnounce()) {
     return silence('notOwner', `node ${node} cannot reach the memberlist, and leaves ${service.key} to other nodes`)

@@ -70,9 +70,7 @@ export function planSearch(service: AnnouncedService, endpoints: readonly Endpoi
   if (l2.length + bgp.length === 0) return unchanged
   const pods = service.externalTrafficPolicy === 'Local' ? nodesOf(endpoints) : null
   const ballot = { ads: l2, ip: holding.ip }
-  // The even spread may choose any node, and has each of them hold the whole election anyway.
-  const mayAnswer = () => world.spread !== undefined || isNear(site, pods ?? world.speakers, ballot)
-  const follows = site.answers || (l2.length > 0 && mayAnswer())
+  const follows = site.answers || (l2.length > 0 && isNear(site, pods ?? world.speakers, ballot))
   const elect = () => {
     if (site.answers) return node
     const { announcer, grounds } = surveyL2(service, endpoints, world)

@@ -74,8 +74,6 @@ export type World = Readonly<{
   unaware?: ReadonlySet<string>
   /** By node; absent: a speaker of the ring runs without --l2-failback, so a node that comes back wins again at once. */
   seniority?: ReadonlyMap<string, Seniority> | undefined
-  /** The owners by the even spread; absent: a speaker of the ring runs without it. */
-  spread?: Readonly<{ ownerOf(key: string): string | undefined }> | undefined
   /** Nodes that have a BGP session with no router, so they announce no routes; absent: none. */
   unheard?: ReadonlySet<string>
   /** The strict Services that our own node may announce now, by `namespace/name`; absent: their annotations say so. */

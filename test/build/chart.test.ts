@@ -33,7 +33,7 @@ const withLayer2 = (values: string) =>
 
 test('the values of speaker.layer2 become flags, and a wrong failback is refused', () => {
   assert.match(withLayer2('probes: false'), /- --l2-probes=false\n/)
-  assert.match(withLayer2('failback: 10m, evenSpread: true'), /- --l2-failback=10m\n +- --l2-even-spread\n/)
+  assert.match(withLayer2('failback: 10m'), /- --l2-failback=10m\n/)
   assert.throws(() => withLayer2('failback: never'), /failback/)
 })
 

@@ -12,7 +12,9 @@ const LEADING_BLOCK_COMMENT = /^[ \t]*\/\*[\s\S]*?\*\//gm
 export function sizeProblems(path: string, source: string): string[] {
   const limit = path.startsWith('src/lib/') ? LIB_LIMIT : LIMIT
   const lines = countCodeLines(source)
-  return lines <= limit ? [] : [`has ${lines} lines of code, but the limit is ${limit}: split the file by responsibility`]
+  return lines <= limit
+    ? []
+    : [`has ${lines} lines of code, but the limit is ${limit}: split the file by responsibility`]
 }
 
 /** Counts the lines of TypeScript or C source that contain more than white space and comments. */

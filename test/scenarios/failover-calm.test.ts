@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** --l2-failback and --l2-even-spread with whole speakers, in simulated time. */
+/** --l2-failback with whole speakers, in simulated time. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { rankingOf } from '../../src/plan/election.ts'
@@ -8,7 +8,6 @@ import { SpeakerCluster } from '../sim/speaker-node-cluster.ts'
 import { PlainMember } from '../sim/speaker-node-plain.ts'
 
 const MANUAL = { calm: { failback: 'manual' } } as const
-const SPREAD = { calm: { spreads: true } } as const
 
 const ownersIn = (cluster: SpeakerCluster) => cluster.ips.map((ip) => cluster.answering(ip).join())
 
@@ -87,47 +86,16 @@ test('in a rolling update no return moves an address, and a node that waits answ
   assert.deepEqual(cluster.ownedBy(cluster.node(2)), cluster.ips)
 })
 
-test('the even spread holds while Services and nodes come and go', async () => {
-  const cluster = await SpeakerCluster.of({ nodes: 5, services: 8 }, SPREAD)
-  const isEven = (nodes: number) => {
-    const room = Math.ceil((1.25 * cluster.ips.length) / nodes)
-    assert.deepEqual(cluster.notOwnedOnce(), [])
-    for (const node of cluster.nodes) assert.ok(cluster.ownedBy(node).length <= room, node.name)
-  }
-  isEven(5)
-  assert.notDeepEqual(ownersIn(cluster), byHash(cluster))
-  cluster.addServices(6)
-  await cluster.advance(1_000)
-  isEven(5)
-  cluster.crash(cluster.node(0))
-  await cluster.advance(1_000)
-  isEven(4)
-  const record = cluster.record(cluster.ownedBy(cluster.node(1)), 1)
-  cluster.drain(1)
-  await cluster.advance(4_000)
-  isEven(3)
-  assert.equal(record.end().nobodyMs, 0)
-})
-
-test("beside a speaker like MetalLB's, neither counts: 0 of 150 owners differ", async () => {
-  const settings = { calm: { ...MANUAL.calm, ...SPREAD.calm } }
+test("--l2-failback has no effect while a MetalLB speaker is a member: all 150 owners match MetalLB's election", async () => {
   const cluster = new SpeakerCluster({ nodes: 4, services: 150 })
-  await cluster.start(Array.from({ length: 3 }, () => settings))
+  await cluster.start(Array.from({ length: 3 }, () => MANUAL))
   const plain = await PlainMember.join(cluster, 3)
   await cluster.advance(3_000)
   await cluster.terminate(cluster.node(0))
-  await cluster.restart(0, settings)
+  await cluster.restart(0, MANUAL)
   await cluster.advance(3_000)
   assert.deepEqual(
     ownersIn(cluster),
     cluster.ips.map((ip) => plain.winnerOf(ip)),
   )
-})
-
-test('a speaker without the even spread switches it off for all', async () => {
-  const cluster = await SpeakerCluster.of({ nodes: 5, services: 8 }, SPREAD)
-  await cluster.terminate(cluster.node(0))
-  await cluster.restart(0)
-  await cluster.advance(2_000)
-  assert.deepEqual(ownersIn(cluster), byHash(cluster))
 })

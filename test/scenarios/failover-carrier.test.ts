@@ -294,17 +294,15 @@ test('without the memberlist switch, addresses that follow their Pods to a peer 
   assert.deepEqual(cluster.notOwnedOnce(), [])
 })
 
-for (const spreads of [false, true]) {
-  test(`a drain that no peer can hear of waits for the memberlist switch, with even spread ${spreads ? 'on' : 'off'}`, async () => {
-    const cluster = await startWithoutSwitch({ spreads })
-    cluster.drain(0)
-    await cluster.advance(5000)
-    assert.deepEqual(cluster.notOwnedOnce(), [])
-    for (const node of cluster.nodes) replug(cluster, node, TWO_NICS)
-    await cluster.advance(2000)
-    assert.deepEqual([cluster.ownedBy(cluster.node(0)), cluster.notOwnedOnce()], [[], []])
-  })
-}
+test('a drain that no peer can hear of waits for the memberlist switch', async () => {
+  const cluster = await startWithoutSwitch()
+  cluster.drain(0)
+  await cluster.advance(5000)
+  assert.deepEqual(cluster.notOwnedOnce(), [])
+  for (const node of cluster.nodes) replug(cluster, node, TWO_NICS)
+  await cluster.advance(2000)
+  assert.deepEqual([cluster.ownedBy(cluster.node(0)), cluster.notOwnedOnce()], [[], []])
+})
 
 test('with --l2-failback, every address keeps its node while the restarted memberlist switch does not forward yet', async () => {
   const cluster = await startWithoutSwitch({ failback: 'manual' })

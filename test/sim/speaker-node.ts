@@ -31,7 +31,7 @@ import { SimLinks } from './wire.ts'
 export type SpeakerNodeOptions = Readonly<{
   name: string
   config: RingConfig
-  calm?: Pick<MembershipOptions, 'failback' | 'spreads' | 'prefersReady'> | undefined
+  calm?: Pick<MembershipOptions, 'failback' | 'prefersReady'> | undefined
   /** --l2-probes; on by default. */
   probes?: boolean | undefined
   links: readonly Link[]

@@ -257,14 +257,13 @@ speaker:
   # With externalTrafficPolicy Local, move an address away from a node as soon as its Pods terminate. `false` is MetalLB's
   # rule, which keeps their open connections but lets them refuse new ones (docs/guides/rolling-updates.md).
   preferReadyEndpoints: true
-  # Which node answers for a Layer 2 address (docs/guides/layer2.md). Each counts only while all speakers have it.
+  # Which node answers for a Layer 2 address (docs/guides/layer2.md).
   layer2:
     # When a node that comes back takes its addresses again: immediate, a duration such as 10m, or manual.
+    # A duration or manual takes effect only when all speakers have such a value.
     failback: immediate
-    # No node gets more than 1.25 times the average number of addresses.
-    evenSpread: false
     # Send ARP and NDP requests to check who answers for the addresses of pools (docs/packets.md).
-    # Unlike the two values above, this one takes effect on each speaker as soon as that speaker has it.
+    # Unlike failback, this value takes effect on each speaker as soon as that speaker has it.
     probes: true
   # `reject`: nodes reject packets for ports that no Service has. `find`: they also keep TCP connections open when an
   # address moves (docs/guides/connections.md). Both add a container with NET_ADMIN.

@@ -13,7 +13,6 @@ import { isSpeakerPod, metallbSpeakerNodes } from '../daemon/speaker-pods.ts'
 const FRESH_MS = 10_000
 const SPEAKER = 'speaker'
 const RUNNING = 'Running'
-const EVEN_SPREAD = '--l2-even-spread'
 const METALLB_ENDPOINT_RULE = '--prefer-ready-endpoints=false'
 const DRAIN_ON_CORDON = '--drain-on-cordon'
 
@@ -146,10 +145,9 @@ function flagsOf(
   const isOn = (flag: string) => args.includes(flag) || args.includes(`${flag}=true`)
   const waits = args.some((arg) => /^--l2-failback=(?!immediate)/.test(arg))
   const hasMetallbRule = args.includes(METALLB_ENDPOINT_RULE) || metallbSpeakerNodes([pod]).length > 0
-  const calmFlag = isOn(EVEN_SPREAD) ? EVEN_SPREAD : waits && '--l2-failback'
   return {
     drainsOnCordon: isOn(DRAIN_ON_CORDON),
-    ...(calmFlag && { calmFlag }),
+    ...(waits && { calmFlag: '--l2-failback' }),
     ...(hasMetallbRule && { treatsTerminatingAsReady: true }),
   }
 }

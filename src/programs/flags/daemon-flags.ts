@@ -130,10 +130,6 @@ export const SPEAKER_FLAGS = {
   'l2-failback': failbackTime({
     help: 'when a node that comes back takes its Layer 2 addresses again: immediate, after a duration, or manual',
   }),
-  'l2-even-spread': toggle({
-    help: 'give no node more than 1.25 times the average number of Layer 2 addresses',
-    initial: false,
-  }),
   'l2-probes': toggle({
     help: 'send ARP and NDP requests to check who answers for the addresses of pools; false: send none',
     initial: true,

@@ -141,7 +141,6 @@ async function openParts(flags: SpeakerFlags, environment: Configured, log: Log)
   const probeSources = new ProbeSources({ isEnabled: flags['l2-probes'] })
   const common = { node, log, links, excludeInterfaces, drainOnCordon, probeSources }
   const probesAnyPort = flags['health-check-annotation']
-  const calm = { failback: flags['l2-failback'], spreads: flags['l2-even-spread'] }
   const prefersReady = flags['prefer-ready-endpoints']
   const refreshObjects = () => source.refresh()
   const membership =
@@ -149,7 +148,7 @@ async function openParts(flags: SpeakerFlags, environment: Configured, log: Log)
     (await openMembership({
       ...common,
       ...opened,
-      ...calm,
+      failback: flags['l2-failback'],
       prefersReady,
       config,
       discover,

@@ -6,12 +6,11 @@
 import type { Log } from '../../lib/log.ts'
 import type { Model } from '../../model/model.ts'
 import { type BgpPlan, planBgp } from '../../plan/bgp.ts'
-import { type L2Plan, planL2, ticketOf } from '../../plan/l2.ts'
-import { planBgpDuringOutage, planL2DuringOutage, restorePublishedState } from '../../plan/link-outage.ts'
-import { EvenSpread } from '../../plan/spread.ts'
+import { type L2Plan, planL2 } from '../../plan/l2.ts'
+import { planBgpDuringOutage, planL2DuringOutage } from '../../plan/link-outage.ts'
 import { findTerminatingNodes } from '../../plan/terminating.ts'
-import type { Site, World } from '../../plan/world.ts'
-import type { Catalog, Known } from './catalog.ts'
+import type { Site } from '../../plan/world.ts'
+import type { Known } from './catalog.ts'
 
 /** `bgp` is null if nothing asks for announcements by BGP. */
 export type Plans = Readonly<{ l2: L2Plan; bgp: BgpPlan | null }>
@@ -22,10 +21,7 @@ export class Planner {
   readonly #options: PlannerOptions
   /** The model by which each announced Service was planned. */
   readonly #announcedBy = new Map<string, Model>()
-  /** Services for which this node answers on Layer 2. */
-  readonly #answered = new Set<string>()
   readonly #terminating = new Set<string>()
-  #spread: EvenSpread | undefined
 
   constructor(options: PlannerOptions) {
     this.#options = options
@@ -39,28 +35,9 @@ export class Planner {
     return this.#terminating
   }
 
-  /** The even spread for a new world. It starts empty when it is switched on, and all Services are planned again then. */
-  spreadIf(isOn: boolean): EvenSpread | undefined {
-    this.#spread = isOn ? (this.#spread ?? new EvenSpread()) : undefined
-    return this.#spread
-  }
-
-  /** Tells the even spread about the dirty Services, before they are planned, and adds the Services that they displace. */
-  *spread(dirty: Set<string>, catalog: Pick<Catalog, 'get'>, world: World): Generator<void> {
-    const spread = this.#spread
-    if (!spread) return
-    const published = restorePublishedState(world)
-    for (const key of Array.from(dirty)) {
-      const known = catalog.get(key)
-      const ticket = known ? ticketOf(known.service, known.endpoints, published) : null
-      for (const moved of spread.set(key, ticket)) dirty.add(moved)
-      yield
-    }
-  }
-
   /** What this node announces for the Service. */
   plan(known: Known, site: Site): Plans {
-    const { world, node } = site
+    const { world } = site
     const { key } = known.service
     const plans = this.#plansIn(site, known)
     const { l2 } = plans
@@ -68,15 +45,12 @@ export class Planner {
     if (before && !l2.announce && l2.reason === 'ipNotAllowed') {
       // Pools and advertisements as they were; Nodes, live speakers and draining as they are now.
       const { nodes, peers } = world.model
-      const spread = world.spread && this.#answered.has(key) ? { ownerOf: () => node } : world.spread
-      const former = this.#plansIn({ ...site, world: { ...world, spread, model: { ...before, nodes, peers } } }, known)
+      const former = this.#plansIn({ ...site, world: { ...world, model: { ...before, nodes, peers } } }, known)
       if (announces(former)) {
         this.#options.log.warn(`${l2.message}; until then it stays announced`, { service: key, code: l2.reason })
         return former
       }
     }
-    if (l2.announce) this.#answered.add(key)
-    else this.#answered.delete(key)
     if (announces(plans)) this.#announcedBy.set(key, world.model)
     else this.forget(key)
     if (findTerminatingNodes(known.service, known.endpoints, world).size > 0) this.#terminating.add(key)
@@ -88,7 +62,6 @@ export class Planner {
   forget(key: string): void {
     this.#announcedBy.delete(key)
     this.#terminating.delete(key)
-    this.#answered.delete(key)
   }
 
   #plansIn(site: Site, { service, endpoints }: Known): Plans {

@@ -267,7 +267,6 @@ export class Speaker {
       for (const observer of this.#observers) observer.problems?.(own)
     }
     if (!this.#world) return
-    yield* this.#planner.spread(this.#dirty, this.#catalog, this.#world)
     for (const key of this.#dirty) {
       this.#dirty.delete(key)
       this.#plan(key, this.#world)
@@ -346,7 +345,7 @@ export class Speaker {
     if (!membership) return { ...own, ...assumeMembers(model, this.#options) }
     const view = membership.view()
     this.#members = view
-    return view && { ...own, ...view, spread: this.#planner.spreadIf(view.spreads) }
+    return view && { ...own, ...view }
   }
 
   #plan(key: string, world: World): void {

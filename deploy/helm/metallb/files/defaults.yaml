@@ -239,7 +239,6 @@ speaker.excludeInterfaces.names:
 speaker.ignoreExcludeLB: false
 speaker.preferReadyEndpoints: true
 speaker.layer2.failback: immediate
-speaker.layer2.evenSpread: false
 speaker.layer2.probes: true
 speaker.connections: off
 speaker.extraContainers: []

@@ -327,7 +327,6 @@ speaker:
   preferReadyEndpoints:
   layer2:
     failback:
-    evenSpread:
     probes:
   tlsMinVersion:
   tlsCipherSuites:

@@ -73,9 +73,6 @@ spec:
             {{- if ne ((.layer2).failback | default "immediate") "immediate" }}
             - --l2-failback={{ .layer2.failback }}
             {{- end }}
-            {{- if (.layer2).evenSpread }}
-            - --l2-even-spread
-            {{- end }}
             {{- if eq (toString (.layer2).probes) "false" }}
             - --l2-probes=false
             {{- end }}

@@ -7,9 +7,8 @@ import { formatCidr } from '../../../lib/prefix.ts'
 import { type Endpoint, parseEndpointSlice } from '../../../model/endpoint.ts'
 import { alikeNodes } from '../../../plan/alike.ts'
 import { type BgpPlan, planBgp } from '../../../plan/bgp.ts'
-import { surveyL2, ticketOf } from '../../../plan/l2.ts'
+import { surveyL2 } from '../../../plan/l2.ts'
 import type { SilenceReason } from '../../../plan/silence.ts'
-import { EvenSpread } from '../../../plan/spread.ts'
 import type { World } from '../../../plan/world.ts'
 import type { Assigned } from './assignment.ts'
 import { type Cluster, objectsOf } from './cluster.ts'
@@ -35,7 +34,7 @@ export type Announced = Readonly<{ l2: readonly L2Row[]; bgp: readonly BgpRow[];
 const NOTHING: Announced = { l2: [], bgp: [], silent: [] }
 
 /** `world` is null without a configuration: nothing is announced. `speakers` are the nodes with a running one. */
-type Site = Readonly<{ world: World | null; speakers: readonly string[]; evenSpread: boolean }>
+type Site = Readonly<{ world: World | null; speakers: readonly string[] }>
 
 export class Announcements {
   readonly #world: World | null
@@ -47,11 +46,11 @@ export class Announcements {
   readonly #shared: ReadonlySet<string>
 
   /** `services` must be all Services, because several may have the same prefix. */
-  constructor(cluster: Cluster, { world, speakers, evenSpread }: Site, services: readonly Assigned[]) {
+  constructor(cluster: Cluster, { world, speakers }: Site, services: readonly Assigned[]) {
     this.#speakers = speakers.toSorted()
     this.#groups = world ? alikeNodes(world) : []
     this.#endpoints = endpointsOf(cluster)
-    this.#world = world && evenSpread ? this.#withSpread(world, services.filter(isAnnounced)) : world
+    this.#world = world
     this.#shared = this.#unite(services.filter(isAnnounced))
   }
 
@@ -89,15 +88,6 @@ export class Announcements {
     const everywhere = this.#speakers.map((nodeName) => ({ nodeName, canServe: true, addresses: 1 }))
     if (surveyL2(service, everywhere, world).announcer) return true
     return this.#speakers.some((node) => planBgp(service, everywhere, { world, node }).announce)
-  }
-
-  #withSpread(world: World, services: readonly Assigned[]): World {
-    const spread = new EvenSpread()
-    for (const assigned of services) {
-      const service = assigned.announced ?? assigned.service
-      spread.set(service.key, ticketOf(service, this.#endpointsOf(assigned), world))
-    }
-    return { ...world, spread }
   }
 
   /** Returns the plan of each node with a running speaker. Nodes whose plans cannot differ share one. */

@@ -60,7 +60,6 @@ test('every option is read', () => {
     namespace: 'lb',
     classes: ['x', 'y'],
     ignoreExcludeLabel: true,
-    evenSpread: false,
     prefersReady: true,
   })
 })

@@ -25,7 +25,6 @@ export type SimulateArguments = Readonly<{
   classes: readonly string[]
   /** Null: not given, so the Nodes decide. */
   ignoreExcludeLabel: boolean | null
-  evenSpread: boolean
   prefersReady: boolean
 }>
 
@@ -48,7 +47,6 @@ export function parseArguments(values: Values<typeof SIMULATE_FLAGS>, args: read
     namespace: values.namespace,
     classes: values['lb-class'],
     ignoreExcludeLabel: values['ignore-exclude-lb'],
-    evenSpread: values['l2-even-spread'],
     prefersReady: values['prefer-ready-endpoints'],
   }
 }

@@ -34,7 +34,6 @@ export const SIMULATE_FLAGS = {
     help: 'put ready endpoints before terminating ones, as speakers with this flag do',
     initial: true,
   }),
-  'l2-even-spread': toggle({ help: 'choose Layer 2 owners as speakers with this flag do', initial: false }),
 }
 
 export const SIMULATE_NOTES = `

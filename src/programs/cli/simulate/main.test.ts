@@ -7,7 +7,7 @@ import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { core, l2, node, pool } from '../../../../test/model/objects.ts'
+import { core, node, pool } from '../../../../test/model/objects.ts'
 import { simulateArguments } from '../../../../test/worlds/simulate.ts'
 import { Fault } from '../../../lib/fault.ts'
 import { answer } from './main.ts'
@@ -36,28 +36,6 @@ test('stdin is read for -, and called - in problems', () => {
     problems.map(({ file, line }) => [file, line]),
     [['-', 13]],
   )
-})
-
-test('with --l2-even-spread, no node of five has more than three of ten addresses', () => {
-  const names = Array.from({ length: 10 }, (_, at) => `s${at}`)
-  const objects = [
-    ...['n1', 'n2', 'n3', 'n4', 'n5'].map((name) => node(name)),
-    pool('lan', ['192.0.2.1-192.0.2.10']),
-    l2('lan'),
-    ...names.map((name) => core('Service', name, { spec: { type: 'LoadBalancer', ports: [{ port: 80 }] } })),
-    ...names.map((name) => {
-      const sections = { addressType: 'IPv4', endpoints: [{ addresses: ['10.1.0.1'] }] }
-      const slice = core('EndpointSlice', name, sections, { labels: { 'kubernetes.io/service-name': name } })
-      return { ...slice, apiVersion: 'discovery.k8s.io/v1' }
-    }),
-  ]
-  const input = objects.map((object) => JSON.stringify(object)).join('\n---\n')
-  const busiest = (...flags: string[]) => {
-    const { services }: { services: { l2: { node: string }[] }[] } = JSON.parse(simulate(['-', ...flags], input).stdout)
-    return Math.max(...Array.from(Map.groupBy(services, (one) => one.l2[0]?.node).values(), ({ length }) => length))
-  }
-  assert.ok(busiest() > 3)
-  assert.equal(busiest('--l2-even-spread'), 3)
 })
 
 test("a Service gets neither a Node's address, nor the first of a network of --networks", () => {

@@ -38,14 +38,7 @@ export type SimulationStep = Readonly<{ objects: ManifestObjects; deletions: rea
 
 export type Settings = Pick<
   SimulateArguments,
-  | 'namespace'
-  | 'classes'
-  | 'speakers'
-  | 'interfaces'
-  | 'networks'
-  | 'ignoreExcludeLabel'
-  | 'evenSpread'
-  | 'prefersReady'
+  'namespace' | 'classes' | 'speakers' | 'interfaces' | 'networks' | 'ignoreExcludeLabel' | 'prefersReady'
 >
 
 /** Services of type LoadBalancer, by namespace and name, and what becomes of each. */
@@ -132,7 +125,7 @@ function sceneOf(cluster: Cluster, { model, assignment, settings }: Decided): Sc
   const why = passedOverPool(cluster)
   const services = new Map(sorted.map((assigned) => [assigned.service.key, explained(assigned, why)]))
   const nodes = model ? [...model.nodes.keys()] : nodesOf(cluster)
-  const { speakers: given, interfaces, evenSpread } = settings
+  const { speakers: given, interfaces } = settings
   const speakers = given ? nodes.filter((node) => given.includes(node)) : nodes
   const world: World | null = model && {
     model,
@@ -143,7 +136,7 @@ function sceneOf(cluster: Cluster, { model, assignment, settings }: Decided): Sc
     treatsTerminatingAsReady: !settings.prefersReady,
     drained: drainedNodes(model.nodes),
   }
-  return { services, announcements: new Announcements(cluster, { world, speakers, evenSpread }, sorted) }
+  return { services, announcements: new Announcements(cluster, { world, speakers }, sorted) }
 }
 
 /** Refusals because a pool does not exist; the pool may only have been skipped. */

@@ -151,15 +151,15 @@ const OFF = { spec: { taints: [{ key: 'node.kubernetes.io/out-of-service' }] } }
 /** Name, node-1 (which comes first for the address), what its speaker reports, the node that answers, and the facts. */
 const PASSED_OVER: [string, object, LinkFindings, string | null, string[], flags?: object][] = [
   [
-    'is passed over by the even spread',
+    'waits for its failback',
     {},
     {},
     'node-2',
     [
-      'null node-1: comes first by the hash, but node-2 answers, as --l2-even-spread allows',
+      'null node-1: comes first by the hash, but node-2 answers, as --l2-failback allows',
       'true node-2: should answer ARP and NDP requests, and its speaker says that it does',
     ],
-    { calmFlag: '--l2-even-spread' },
+    { calmFlag: '--l2-failback' },
   ],
   [
     'has no carrier',

@@ -55,8 +55,6 @@ export type MembershipOptions = Readonly<{
   drainOnCordon: boolean
   /** --l2-failback; unset: immediate. */
   failback?: FailbackTime
-  /** --l2-even-spread */
-  spreads?: boolean
   /** --prefer-ready-endpoints; unset: true. */
   prefersReady?: boolean
   log: Log
@@ -113,7 +111,7 @@ export async function openMembership(options: MembershipOptions): Promise<OpenMe
   const failback = openFailback(ring, { node, clock, failback: options.failback ?? 0 })
   // It subscribes to the links first, so that failure detection is suspended before anything else reacts to an outage.
   const linkMonitor: LinkMonitor = createLinkMonitor(options, { ring, gossip, clock, failback })
-  ring.say({ spreads: options.spreads ?? false, prefersReady: options.prefersReady ?? true })
+  ring.say({ prefersReady: options.prefersReady ?? true })
   log.info('the ring of speakers is set up', { event: 'ringSettings', details: ringSettings(config) })
   const lookout = createSplitBrainGuard(options, ring, surroundings)
   const watchdog = startWatchdog(ring, clock, (timeoutMs) => {

@@ -19,7 +19,6 @@
  *  10 unplugged interfaces that advertisements name and that have no carrier: as `lacking`
  *  11 networks  each: u8 length of the prefix, plus 128 for IPv6 · the bytes that this length covers
  *  13 seniority u8 1 if it waits · u32 its turn; only with --l2-failback
- *  14 spreads   u8 1; only with --l2-even-spread
  *  20 unusable  each: u8 index in UNUSABLE_REASONS, plus 128 for NDP, plus 64 if no interface is usable ·
  *               the names of the interface, its master and its replacement, each followed by 00
  *  21 prefersReady u8 1; absent with --prefer-ready-endpoints=false
@@ -86,8 +85,6 @@ export type Metadata = Readonly<{
   mtu: number
   /** Absent: it runs without --l2-failback. */
   seniority?: Seniority
-  /** It runs with --l2-even-spread. */
-  spreads?: boolean
   /** Its election puts ready endpoints before terminating ones (--prefer-ready-endpoints). */
   prefersReady?: boolean
 }>
@@ -105,7 +102,6 @@ const KINDS = {
   unplugged: 10,
   networks: 11,
   seniority: 13,
-  spreads: 14,
   unusable: 20,
   prefersReady: 21,
   forwarding: 24,
@@ -126,7 +122,7 @@ const NODE_WIDE = 64
  */
 export function encodeMetadata(metadata: Metadata): Uint8Array {
   const { announces, mute, drained, unheard, version, watchPort, start, gates, lacking, macs, mtu } = metadata
-  const { unplugged, networks, seniority, spreads } = metadata
+  const { unplugged, networks, seniority } = metadata
   const flags = (announces ? ANNOUNCES : 0) | (mute ? MUTE : 0) | (drained ? DRAINED : 0) | (unheard ? UNHEARD : 0)
   const out = [...HEAD]
   const put = (kind: number, values: Iterable<readonly number[]>, mostBytes = METADATA_BYTES) => {
@@ -144,7 +140,6 @@ export function encodeMetadata(metadata: Metadata): Uint8Array {
   put(KINDS.start, [[...fromHex(start)]])
   if (mtu > 0) put(KINDS.mtu, [[(mtu >> 8) & 0xff, mtu & 0xff]])
   if (seniority) put(KINDS.seniority, [encodeSeniority(seniority)])
-  if (spreads) put(KINDS.spreads, [[1]])
   if (metadata.prefersReady) put(KINDS.prefersReady, [[1]])
   put(KINDS.networks, (networks ?? []).map(encodeNetwork), NETWORK_BYTES)
   put(KINDS.unplugged, encodeNames(unplugged))
@@ -204,7 +199,6 @@ function parse(bytes: Uint8Array): Metadata | null {
     macs: chunks(field('macs'), 6).map(formatMac),
     mtu: field('mtu').length < 2 ? 0 : word(field('mtu'), 0),
     ...(field('seniority').length >= 5 && { seniority: decodeSeniority(field('seniority')) }),
-    ...(field('spreads')[0] === 1 && { spreads: true }),
     ...(field('prefersReady')[0] === 1 && { prefersReady: true }),
   }
 }

@@ -22,8 +22,6 @@ export type RingView = Required<Pick<World, 'speakers' | 'interfaces' | 'unplugg
     unheard: NonNullable<World['unheard']>
     seniority: World['seniority']
     linkOutage?: World['linkOutage']
-    /** All members run with --l2-even-spread. */
-    spreads: boolean
     /** Has the current answer for any gate, since a Service may ask for one that is new on this node. */
     failing: NonNullable<World['failing']>
     /**
@@ -57,7 +55,6 @@ export class Roster {
   readonly #without = {
     networks: new Set<string>(),
     seniority: new Set<string>(),
-    spreads: new Set<string>(),
     prefersReady: new Set<string>(),
   }
 
@@ -107,7 +104,6 @@ export class Roster {
       unaware: new Set(told.unaware),
       hasOlderSpeaker: this.#without.networks.size > 0,
       seniority: this.#without.seniority.size > 0 ? undefined : new Map(told.seniority),
-      spreads: this.#without.spreads.size === 0,
       treatsTerminatingAsReady: this.#without.prefersReady.size > 0,
       failing: tally,
       drained,
@@ -117,7 +113,7 @@ export class Roster {
   }
 }
 
-const RULES = ['networks', 'seniority', 'spreads', 'prefersReady'] as const
+const RULES = ['networks', 'seniority', 'prefersReady'] as const
 
 /** `nodes`: the speakers that have come, gone or changed. `rules`: the election has other rules, or a view is missing. */
 export type RingChange = Readonly<{ nodes: ReadonlySet<string>; rules: boolean }>
@@ -127,8 +123,8 @@ export function changedSince(before: RingView | null, now: RingView | null): Rin
   if (!before || !now) return { nodes: new Set(), rules: before !== now }
   const nodes = before.speakers.difference(now.speakers)
   now.fingerprints.forEach((text, name) => void (text === before.fingerprints.get(name) || nodes.add(name)))
-  const rulesOf = ({ hasOlderSpeaker, spreads, seniority, treatsTerminatingAsReady }: RingView) =>
-    [hasOlderSpeaker, spreads, !seniority, treatsTerminatingAsReady].join()
+  const rulesOf = ({ hasOlderSpeaker, seniority, treatsTerminatingAsReady }: RingView) =>
+    [hasOlderSpeaker, !seniority, treatsTerminatingAsReady].join()
   return { nodes, rules: rulesOf(before) !== rulesOf(now) || before.linkOutage !== now.linkOutage }
 }
 
