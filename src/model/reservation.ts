@@ -74,7 +74,7 @@ export function parseReservation(object: KubeObject): Reservation {
   // The history is void when the administrator has replaced an address.
   const isAboutThese = textsAt(status, 'addresses').every((address) => addresses.includes(address))
   return {
-    ...parseHistory(spec, isAboutThese ? status : {}),
+    ...parseHistory(isAboutThese ? status : {}),
     name: metadata.name,
     createdMs: Date.parse(metadata.creationTimestamp ?? '') || 0,
     pool: textAt(spec, 'pool'),
@@ -89,15 +89,10 @@ export function parseReservation(object: KubeObject): Reservation {
 /** The fields of a reservation's status that record what has already happened. */
 export type ReservationHistory = Pick<Reservation, 'movedFrom' | 'movedTo' | 'boundServices'>
 
-/** Reads the history from a status. An older controller or CRD stores none, and the state InUse then stands in for it. */
-export function parseHistory(spec: unknown, status: unknown): ReservationHistory {
-  if (fieldAt(status, 'movedTo') !== undefined) {
-    const [movedFrom, movedTo] = [textAt(status, 'movedFrom'), textAt(status, 'movedTo')]
-    return { movedFrom, movedTo, boundServices: textsAt(status, 'boundServices') }
-  }
-  const holder = textAt(status, 'state') === 'InUse' ? textAt(status, 'service') : ''
-  const movedFrom = holder !== '' && holder === textAt(spec, 'service') ? textAt(spec, 'takeFrom') : ''
-  return { movedFrom, movedTo: movedFrom === '' ? '' : holder, boundServices: holder === '' ? [] : [holder] }
+/** Parses the history fields of an AddressReservation's status. Missing fields are returned as empty. */
+export function parseHistory(status: unknown): ReservationHistory {
+  const [movedFrom, movedTo] = [textAt(status, 'movedFrom'), textAt(status, 'movedTo')]
+  return { movedFrom, movedTo, boundServices: textsAt(status, 'boundServices') }
 }
 
 function wrongAt(field: string, message: string): Reservation['flaw'] {

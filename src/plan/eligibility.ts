@@ -90,7 +90,7 @@ export function qualify(
   const gate = world.mixedGates?.has(holding.ip) ? null : gateOf(service)
   // As in the election, only the first address counts: Services that share it must get the same node.
   const first = holding.ips.get(holding.ip)
-  const isInNetwork = (first && !world.hasOlderSpeaker && world.networks?.around(first)) || null
+  const isInNetwork = (first && !world.hasLegacySpeaker && world.networks?.around(first)) || null
   const protocols = [...holding.ips.keys()].map(protocolOf)
   // A single-stack and a dual-stack Service can share an address, so both go by the families of their pool.
   const wanted = hasAnnotation(service, 'allow-shared-ip') ? listProtocols(holding.pool) : protocols
@@ -101,7 +101,7 @@ export function qualify(
     terminating,
     isInNetwork,
     protocols,
-    preferredProtocols: world.hasOlderSpeaker ? [] : wanted,
+    preferredProtocols: world.hasLegacySpeaker ? [] : wanted,
   }
   if (service.externalTrafficPolicy === 'Cluster') return { ...from, serving: null, gate }
   const serving = new Set<string>()
@@ -173,7 +173,7 @@ export function obstacleOn(node: string, qualification: Qualification): string |
   if (!world.speakers.has(node)) return 'has no live speaker'
   if (world.mute?.has(node)) return 'has a speaker without CAP_NET_RAW'
   if (state?.networkUnavailable) return 'has the condition NetworkUnavailable'
-  if (state?.outOfService && !world.hasOlderSpeaker) return `is not ready and has the taint ${OUT_OF_SERVICE_TAINT}`
+  if (state?.outOfService && !world.hasLegacySpeaker) return `is not ready and has the taint ${OUT_OF_SERVICE_TAINT}`
   if (state?.excluded && !world.ignoreExcludeLabel) {
     return 'carries the label node.kubernetes.io/exclude-from-external-load-balancers'
   }
@@ -217,6 +217,6 @@ export function unpluggedOn(node: string, { world, ads }: Pick<Qualification, 'w
   return [...named].filter((name) => isUnplugged(node, name, world))
 }
 
-function isUnplugged(node: string, name: string, { unplugged, hasOlderSpeaker }: World): boolean {
-  return !hasOlderSpeaker && unplugged?.get(node)?.has(name) === true
+function isUnplugged(node: string, name: string, { unplugged, hasLegacySpeaker }: World): boolean {
+  return !hasLegacySpeaker && unplugged?.get(node)?.has(name) === true
 }

@@ -20,7 +20,7 @@ type Case = Readonly<{
   interfaces?: readonly string[]
   ips?: readonly string[]
   isShared?: boolean
-  hasOlderSpeaker?: boolean
+  hasLegacySpeaker?: boolean
   owner: string | null
   /** Why node-b does not announce. */
   message?: RegExp
@@ -54,13 +54,13 @@ const CASES: readonly Case[] = [
     isShared: true,
     owner: 'node-a',
   },
-  { name: 'no IPv6 beside MetalLB', unusable: NO_IPV6, ips: DUAL_STACK, hasOlderSpeaker: true, owner: 'node-b' },
+  { name: 'no IPv6 beside MetalLB', unusable: NO_IPV6, ips: DUAL_STACK, hasLegacySpeaker: true, owner: 'node-b' },
 ]
 for (const { name, unusable, on = ['node-b'], interfaces = ['eth0'], ips = ['10.0.0.1'], ...rest } of CASES) {
   test(`electL2 with ${name} elects ${rest.owner ?? 'no node'}`, () => {
     const cluster = world(
       { nodes: NODES.map((each) => node(each)), l2: [l2Ad(NODES, { interfaces })] },
-      { unusable: new Map(on.map((each) => [each, [unusable]])), hasOlderSpeaker: rest.hasOlderSpeaker ?? false },
+      { unusable: new Map(on.map((each) => [each, [unusable]])), hasLegacySpeaker: rest.hasLegacySpeaker ?? false },
     )
     const web = service({ ips, annotations: rest.isShared ? { 'metallb.io/allow-shared-ip': 'key' } : {} })
     assert.equal(electL2(web, [ready('node-c')], cluster).owner, rest.owner)

@@ -91,9 +91,7 @@ export function surveyL2(service: AnnouncedService, endpoints: readonly Endpoint
 }
 
 /** A Service that can be announced. Only the choice of the node is open. */
-type Contest = Qualification &
-  Entry &
-  Readonly<{ ok: true; key: string; ips: readonly string[]; ip: string; pool: string }>
+type Contest = Qualification & Entry & Readonly<{ ok: true; ips: readonly string[]; ip: string; pool: string }>
 type Entry = Readonly<{ service: AnnouncedService; endpoints: readonly Endpoint[] }>
 
 /** The part of the decision that is the same on every node. */
@@ -117,7 +115,6 @@ function openContest(service: AnnouncedService, endpoints: readonly Endpoint[], 
     ok: true,
     service,
     endpoints,
-    key: service.key,
     ips: [...ips.keys()],
     ip,
     pool: pool.name,

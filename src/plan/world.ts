@@ -47,10 +47,10 @@ export type World = Readonly<{
   /** The networks in which the nodes have an address; absent: not known. */
   networks?: NodeNetworks
   /**
-   * A speaker of the ring does not know that carriers, networks and the taint out-of-service count on Layer 2. All
-   * speakers must elect the same node, so these count for none.
+   * A MetalLB speaker is in the memberlist. Its Layer 2 election ignores carriers, networks and the out-of-service taint.
+   * All speakers must elect the same node, so ours ignore them too.
    */
-  hasOlderSpeaker?: boolean
+  hasLegacySpeaker?: boolean
   /**
    * MetalLB's rule is in force: a terminating endpoint that still serves counts like a ready one. All speakers must elect the
    * same node, so this holds while any member is MetalLB's speaker or runs with --prefer-ready-endpoints=false.

@@ -6,7 +6,6 @@ export const PLAIN_SPEAKER: Metadata = {
   announces: true,
   version: '0.1.0',
   watchPort: 0,
-  watchesFew: true,
   start: '',
   gates: new Map(),
   lacking: new Set(),

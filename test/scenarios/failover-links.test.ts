@@ -2,7 +2,6 @@
 /** Nodes that live, but that clients do not reach: no carrier, another network, out of service. In simulated time. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { fromHex } from '../../src/lib/bytes.ts'
 import { type LinkSketch, SpeakerCluster, serviceObjects } from '../sim/speaker-node-cluster.ts'
 import { PlainMember, ranking } from '../sim/speaker-node-plain.ts'
 
@@ -74,33 +73,27 @@ test('the only node in the network of the pool dies: the others take over', asyn
   assertElectedAmong(cluster, ALL.slice(1))
 })
 
-const OTHERS: [string, string][] = [
-  ['MetalLB', ''],
-  ['an older version', '4d6201 01 0001 01'],
-]
 /** Name, the interfaces of the advertisement, and what happens to node 0. */
 const HINDRANCES: [string, string[], (cluster: SpeakerCluster) => void][] = [
   ['has no carrier', ['eth1'], (cluster) => cluster.plug(cluster.node(0), links({ carrier: false }))],
   ['is in another network', [], (cluster) => cluster.plug(cluster.node(0), ['eth0'])],
   ['is out of service', [], (cluster) => cluster.putOutOfService(0)],
 ]
-for (const [other, meta] of OTHERS) {
-  for (const [hindrance, interfaces, hinder] of HINDRANCES) {
-    test(`a node ${hindrance}: the election is MetalLB's until the speaker of ${other} has left`, async () => {
-      const cluster = new SpeakerCluster({ nodes: 3, services: 12, interfaces })
-      await cluster.start([{ links: links() }, { links: links() }])
-      const plain = await PlainMember.join(cluster, 2, fromHex(meta))
-      hinder(cluster)
-      await cluster.advance(1_000)
-      for (const { speaker } of cluster.nodes) {
-        const leaders = [...speaker.view.leaders()]
-        assert.ok(leaders.some(({ leader }) => leader === 'node0'))
-        for (const { ip, leader } of leaders) assert.equal(leader, plain.winnerOf(ip))
-      }
-      await cluster.awaited(plain.gossip.leave(1_000))
-      plain.halt()
-      await cluster.advance(20)
-      assertElectedAmong(cluster, ['node1'])
-    })
-  }
+for (const [hindrance, interfaces, hinder] of HINDRANCES) {
+  test(`a node ${hindrance}: the election is MetalLB's until the speaker of MetalLB has left`, async () => {
+    const cluster = new SpeakerCluster({ nodes: 3, services: 12, interfaces })
+    await cluster.start([{ links: links() }, { links: links() }])
+    const plain = await PlainMember.join(cluster, 2)
+    hinder(cluster)
+    await cluster.advance(1_000)
+    for (const { speaker } of cluster.nodes) {
+      const leaders = [...speaker.view.leaders()]
+      assert.ok(leaders.some(({ leader }) => leader === 'node0'))
+      for (const { ip, leader } of leaders) assert.equal(leader, plain.winnerOf(ip))
+    }
+    await cluster.awaited(plain.gossip.leave(1_000))
+    plain.halt()
+    await cluster.advance(20)
+    assertElectedAmong(cluster, ['node1'])
+  })
 }

@@ -71,7 +71,7 @@ export const LAYER2_RULES = [
     [
       'out-of-service',
       'nor is one that is not ready and has the taint out-of-service',
-      'if (state?.outOfService && !world.hasOlderSpeaker)',
+      'if (state?.outOfService && !world.hasLegacySpeaker)',
       'if (false)',
     ],
     [

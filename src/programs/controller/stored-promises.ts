@@ -71,7 +71,7 @@ export class StoredPromises {
       if (note) this.notes.set(note.service, note)
       else this.notes.delete(serviceOfNote(name))
     } else if (known) {
-      const reservation = { ...known.reservation, ...parseHistory({}, status) }
+      const reservation = { ...known.reservation, ...parseHistory(status) }
       this.reservations.set(name, { ...known, reservation, status })
     }
   }

@@ -79,11 +79,6 @@ const CASES: readonly [string, unknown, string][] = [
     },
     `${NONE}MEMBERS\n${HEADS}  node-1  192.0.2.1  -\n  node-2             -\n\nLEADERS\n  none\n\n`,
   ],
-  [
-    'names alone, as a speaker of an older version tells them',
-    { members: ['node-1'] },
-    `${NONE}MEMBERS\n${HEADS.replace('ADDRESS  ', 'ADDRESS')}  node-1           -\n\nLEADERS\n  none\n\n`,
-  ],
   ['nothing that is known', { ring: true, members: 'x', leaders: 3 }, NOTHING],
   ['no document', null, NONE + NOTHING],
   [

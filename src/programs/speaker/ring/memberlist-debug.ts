@@ -72,9 +72,7 @@ function headOf(document: unknown): string {
   )
 }
 
-/** A plain text is a Node: older speakers without a member list send it like that. */
 function memberRow(member: unknown): Row {
-  if (typeof member === 'string') return [member, '', '-', '', '', '']
   const [address, port] = [textAt(member, 'address'), numberAt(member, 'port')]
   const shown = address.includes(':') && port !== '' ? `[${address}]` : address
   const place = [shown, port].filter((part) => part !== '').join(':')

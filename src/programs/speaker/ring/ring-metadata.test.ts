@@ -19,7 +19,7 @@ const BARE: Metadata = {
   gates: new Map(),
   lacking: new Set(),
   unplugged: new Set(),
-  networks: null,
+  networks: [],
   macs: [],
   mtu: 0,
 }
@@ -53,11 +53,10 @@ const VECTORS: [string, Partial<Metadata>, string][] = [
     },
     '4d6201 01 0001 00 03 0002 0000 14 000c 03610062006300 c961000000',
   ],
-  ['it knows of networks, and is in none', { networks: [] }, '4d6201 01 0001 20 03 0002 0000'],
   [
     'networks',
     { networks: networks('192.0.2.0/24', '10.128.0.0/9', '2001:db8::/64') },
-    '4d6201 01 0001 20 03 0002 0000 0b 0010 18c00002 090a80 c020010db800000000',
+    '4d6201 01 0001 00 03 0002 0000 0b 0010 18c00002 090a80 c020010db800000000',
   ],
   ['an MTU', { mtu: 9000 }, '4d6201 01 0001 00 03 0002 0000 09 0002 2328'],
   [
@@ -90,7 +89,7 @@ test('unknown fields are passed over', () => {
 test('networks: host bits are dropped, and an impossible or cut one ends the list', () => {
   for (const rest of ['21 0a00000000', '18 0a00']) {
     const value = fromHex(`09 0aff ${rest}`)
-    const bytes = Uint8Array.of(...fromHex('4d6201 01 0001 20 0b 00'), value.length, ...value)
+    const bytes = Uint8Array.of(...fromHex('4d6201 01 0001 00 0b 00'), value.length, ...value)
     assert.deepEqual(decodeMetadata(bytes)?.networks, networks('10.128.0.0/9'))
   }
 })
@@ -98,7 +97,7 @@ test('networks: host bits are dropped, and an impossible or cut one ends the lis
 test('of many networks, the first 16 are told and read', () => {
   const many = networks(...Array.from({ length: 200 }, (_, at) => `10.0.${at}.0/24`))
   assert.deepEqual(decodeMetadata(encodeMetadata({ ...BARE, networks: many }))?.networks, many.slice(0, 16))
-  assert.equal(decodeMetadata(fromHex(`4d6201 01 0001 20 0b 0190 ${'180a0000'.repeat(100)}`))?.networks?.length, 16)
+  assert.equal(decodeMetadata(fromHex(`4d6201 01 0001 00 0b 0190 ${'180a0000'.repeat(100)}`))?.networks.length, 16)
 })
 
 test('cut anywhere, it is none or one with less', () => {

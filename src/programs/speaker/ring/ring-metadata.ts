@@ -7,10 +7,9 @@
  *   u8 kind · u16 length · value    any number of them; unknown kinds are skipped
  *
  *   1 flags     u8: 1 announces (otherwise it is still starting) · 4 mute on Layer 2 · 8 drained ·
- *               16 no BGP session · 32 its election knows carriers, networks and the taint out-of-service ·
- *               64 its node has the rules that find connections
+ *               16 no BGP session · 64 its node has the rules that find connections
  *   2 version   text
- *   3 watch     u16 port on which it is watched · u8 1: it watches few neighbours
+ *   3 watch     u16 port on which it is watched
  *   4 gates     states of health gates, as in gate-states.ts
  *   5 lacking   interfaces that advertisements name and it does not have: text, each followed by 00
  *   6 macs      6 bytes each
@@ -63,8 +62,6 @@ export type Metadata = Readonly<{
   version: string
   /** 0: it is not watched. */
   watchPort: number
-  /** Unset: an older speaker, which expects watches with more neighbours (watch-peers.ts). */
-  watchesFew?: true
   /** 16 hexadecimal digits, new for each process. Only readers of the ring's messages know them. */
   start: string
   /** The most important ones first. */
@@ -75,11 +72,8 @@ export type Metadata = Readonly<{
   unplugged: ReadonlySet<string>
   /** The interfaces that advertisements ask of the node, and on which its responder cannot answer; absent: none. */
   unusable?: readonly UnusableInterface[]
-  /**
-   * The networks in which the node has an address, on an interface with a carrier; none has the full length.
-   * Null: an older speaker, whose election knows no carriers, no networks and no taint out-of-service.
-   */
-  networks: readonly Cidr[] | null
+  /** The networks in which the node has an address, on an interface with a carrier; none has the full length. */
+  networks: readonly Cidr[]
   macs: readonly string[]
   /** In bytes; 0: unknown. */
   mtu: number
@@ -110,7 +104,6 @@ const ANNOUNCES = 1
 const MUTE = 4
 const DRAINED = 8
 const UNHEARD = 16
-const KNOWS_NETWORKS = 32
 const FINDS = 64
 const IPV6 = 128
 const NODE_WIDE = 64
@@ -134,14 +127,14 @@ export function encodeMetadata(metadata: Metadata): Uint8Array {
     }
     if (value.length > 0) out.push(kind, value.length >> 8, value.length & 0xff, ...value)
   }
-  put(KINDS.flags, [[flags | (networks ? KNOWS_NETWORKS : 0) | (metadata.finds ? FINDS : 0)]])
+  put(KINDS.flags, [[flags | (metadata.finds ? FINDS : 0)]])
   put(KINDS.version, [[...new TextEncoder().encode(version).subarray(0, 64)]])
-  put(KINDS.watch, [[watchPort >> 8, watchPort & 0xff, ...(metadata.watchesFew ? [1] : [])]])
+  put(KINDS.watch, [[watchPort >> 8, watchPort & 0xff]])
   put(KINDS.start, [[...fromHex(start)]])
   if (mtu > 0) put(KINDS.mtu, [[(mtu >> 8) & 0xff, mtu & 0xff]])
   if (seniority) put(KINDS.seniority, [encodeSeniority(seniority)])
   if (metadata.prefersReady) put(KINDS.prefersReady, [[1]])
-  put(KINDS.networks, (networks ?? []).map(encodeNetwork), NETWORK_BYTES)
+  put(KINDS.networks, networks.map(encodeNetwork), NETWORK_BYTES)
   put(KINDS.unplugged, encodeNames(unplugged))
   put(KINDS.lacking, encodeNames(lacking))
   put(KINDS.unusable, (metadata.unusable ?? []).map(encodeUnusable))
@@ -189,13 +182,12 @@ function parse(bytes: Uint8Array): Metadata | null {
     ...(field('forwarding').length > 0 && { forwarding: decodeForwardingMetadata(field('forwarding')) }),
     version: text(field('version')).replaceAll(/[^\w.+-]/g, ''),
     watchPort: field('watch').length < 2 ? 0 : word(field('watch'), 0),
-    ...(field('watch')[2] === 1 && { watchesFew: true }),
     start: toHex(field('start')),
     gates: decodeGates(field('gates')),
     lacking: decodeNames(field('lacking')),
     unplugged: decodeNames(field('unplugged')),
     ...(field('unusable').length > 0 && { unusable: decodeUnusable(field('unusable')) }),
-    networks: (flags & KNOWS_NETWORKS) === 0 ? null : decodeNetworks(field('networks').subarray(0, NETWORK_BYTES)),
+    networks: decodeNetworks(field('networks').subarray(0, NETWORK_BYTES)),
     macs: chunks(field('macs'), 6).map(formatMac),
     mtu: field('mtu').length < 2 ? 0 : word(field('mtu'), 0),
     ...(field('seniority').length >= 5 && { seniority: decodeSeniority(field('seniority')) }),

@@ -12,7 +12,9 @@ import type { Metadata } from './ring-metadata.ts'
 export type RingMember = Readonly<{ name: string; metadata: Metadata | null; begins?: boolean }>
 
 /** The part of the plan's world that comes from the ring. */
-export type RingView = Required<Pick<World, 'speakers' | 'interfaces' | 'unplugged' | 'networks' | 'hasOlderSpeaker'>> &
+export type RingView = Required<
+  Pick<World, 'speakers' | 'interfaces' | 'unplugged' | 'networks' | 'hasLegacySpeaker'>
+> &
   Readonly<{
     unusable?: NonNullable<World['unusable']>
     treatsTerminatingAsReady?: boolean
@@ -53,7 +55,6 @@ export class Roster {
    * counts, too: it answers before it says so.
    */
   readonly #without = {
-    networks: new Set<string>(),
     seniority: new Set<string>(),
     prefersReady: new Set<string>(),
   }
@@ -71,7 +72,7 @@ export class Roster {
     if (lacking.size > 0) told.interfaces.set(name, lackingOnly(lacking))
     if (unplugged.size > 0) told.unplugged.set(name, unplugged)
     if (metadata.unusable) told.unusable.set(name, metadata.unusable)
-    if (networks) this.#networks.set(name, networks)
+    this.#networks.set(name, networks)
     if (gates.size > 0) told.gates.set(name, gates)
     if (seniority) told.seniority.set(name, seniority)
     if (metadata.mute) told.mute.add(name)
@@ -102,7 +103,7 @@ export class Roster {
       networks: this.#networks.copy(),
       mute: new Set(told.mute),
       unaware: new Set(told.unaware),
-      hasOlderSpeaker: this.#without.networks.size > 0,
+      hasLegacySpeaker: told.unaware.size > 0,
       seniority: this.#without.seniority.size > 0 ? undefined : new Map(told.seniority),
       treatsTerminatingAsReady: this.#without.prefersReady.size > 0,
       failing: tally,
@@ -113,7 +114,7 @@ export class Roster {
   }
 }
 
-const RULES = ['networks', 'seniority', 'prefersReady'] as const
+const RULES = ['seniority', 'prefersReady'] as const
 
 /** `nodes`: the speakers that have come, gone or changed. `rules`: the election has other rules, or a view is missing. */
 export type RingChange = Readonly<{ nodes: ReadonlySet<string>; rules: boolean }>
@@ -123,8 +124,8 @@ export function changedSince(before: RingView | null, now: RingView | null): Rin
   if (!before || !now) return { nodes: new Set(), rules: before !== now }
   const nodes = before.speakers.difference(now.speakers)
   now.fingerprints.forEach((text, name) => void (text === before.fingerprints.get(name) || nodes.add(name)))
-  const rulesOf = ({ hasOlderSpeaker, seniority, treatsTerminatingAsReady }: RingView) =>
-    [hasOlderSpeaker, !seniority, treatsTerminatingAsReady].join()
+  const rulesOf = ({ hasLegacySpeaker, seniority, treatsTerminatingAsReady }: RingView) =>
+    [hasLegacySpeaker, !seniority, treatsTerminatingAsReady].join()
   return { nodes, rules: rulesOf(before) !== rulesOf(now) || before.linkOutage !== now.linkOutage }
 }
 
@@ -133,7 +134,7 @@ function lackingOnly(lacking: ReadonlySet<string>): Pick<ReadonlySet<string>, 'h
 }
 
 function fingerprintOf({ lacking, unplugged, unusable, networks, mute, drained, seniority }: Metadata): string {
-  const prefixes = networks?.map(({ first, prefixBits }) => `${first}/${prefixBits}`) ?? []
+  const prefixes = networks.map(({ first, prefixBits }) => `${first}/${prefixBits}`)
   const lists = [lacking, unplugged, prefixes].map((some) => [...some].toSorted())
   return JSON.stringify([lists, unusable, mute, drained, seniority])
 }

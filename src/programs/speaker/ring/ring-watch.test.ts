@@ -9,9 +9,8 @@ import { createLog } from '../../../lib/log.ts'
 import { RingWatch, type WatchHooks } from './ring-watch.ts'
 
 const NAMES = Array.from({ length: 60 }, (_, at) => `node-${at}`)
-/** As version 0.1.0 of December 2026 tells it, and with the byte that was added to the field of the watch. */
-const OLDER = fromHex('4d6201 01 0001 21 03 0002 1f0b 08 0008 0123456789abcdef')
-const NEWER = fromHex('4d6201 01 0001 21 03 0003 1f0b01 08 0008 0123456789abcdef')
+/** The metadata of a speaker that announces and accepts BFD sessions on port 7947. */
+const METADATA = fromHex('4d6201 01 0001 01 03 0002 1f0b 08 0008 0123456789abcdef')
 
 /** The watches with the first neighbours are up. `answers`: whether members answer a ping. */
 function ringOf(meta: Uint8Array, { answers = false } = {}) {
@@ -59,8 +58,8 @@ function ringOf(meta: Uint8Array, { answers = false } = {}) {
   return { clock, dead, state, lose, comeUp }
 }
 
-test('a speaker has 6 watches among its like, and the 16 that older speakers expect among these', () => {
-  assert.deepEqual([ringOf(NEWER).state.watched.length, ringOf(OLDER).state.watched.length], [6, 16])
+test('a speaker in a memberlist of 60 has BFD sessions with 6 neighbors', () => {
+  assert.equal(ringOf(METADATA).state.watched.length, 6)
 })
 
 const LOSSES: [string, Readonly<{ lost: number; answers?: boolean; comeUp?: boolean }>, number][] = [
@@ -72,7 +71,7 @@ const LOSSES: [string, Readonly<{ lost: number; answers?: boolean; comeUp?: bool
 ]
 for (const [name, { lost, answers = false, comeUp }, expected] of LOSSES) {
   test(name, async () => {
-    const ring = ringOf(NEWER, { answers })
+    const ring = ringOf(METADATA, { answers })
     const { clock, dead, lose } = ring
     lose(lost)
     await clock.advance(1000)

@@ -16,7 +16,7 @@ import { type Clock, sleep } from '../../../lib/clock.ts'
 import type { Log } from '../../../lib/log.ts'
 import { supervise } from '../../../lib/supervise.ts'
 import { LostMembers, watchedOf } from './lost-members.ts'
-import { decodeMetadata, encodeMetadata, type Metadata } from './ring-metadata.ts'
+import { encodeMetadata, type Metadata } from './ring-metadata.ts'
 import { isLive } from './ring-search.ts'
 import { REACH, watchPeers } from './watch-peers.ts'
 
@@ -127,8 +127,7 @@ export class RingWatch {
     if (!this.watches) return
     const { node } = this.#options
     const live = this.#live
-    const isOlder = (name: string) => !decodeMetadata(live.get(name)?.meta ?? new Uint8Array())?.watchesFew
-    const peers = watchPeers(node, [...live.keys()], isOlder).flatMap((name) => live.get(name) ?? [])
+    const peers = watchPeers(node, [...live.keys()]).flatMap((name) => live.get(name) ?? [])
     this.#neighbours = peers.flatMap((member) => watchedOf(member) ?? [])
     const all = [...this.#neighbours, ...this.lost.toWatch(node, live)]
     for (const name of this.#uninformed) if (!live.has(name) && !this.lost.get(name)) this.#uninformed.delete(name)

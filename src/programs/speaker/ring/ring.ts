@@ -111,7 +111,6 @@ export class Ring {
       unheard: false,
       version: VERSION,
       watchPort: options.watchPort,
-      watchesFew: true,
       start: options.start,
       gates: new Map(),
       lacking: new Set(),

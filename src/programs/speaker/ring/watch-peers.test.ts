@@ -31,36 +31,12 @@ test('the order is that of SHA-256 of the names, byte by byte', () => {
   assert.deepEqual(watchPeers('n1', members), ['n3', 'n4', 'n2'])
 })
 
-test('of 33 members the 3 next and the 3 before on the ring are watched, and 8 of older speakers', () => {
+test('of 33 members the 3 next and the 3 before on the ring are watched', () => {
   const members = nodes(33)
   const ring = members.toSorted((a, b) => (hexOf(a) < hexOf(b) ? -1 : 1))
   const at = ring.indexOf('node5')
-  const around = [1, 2, 3, 4, 5, 6, 7, 8, -8, -7, -6, -5, -4, -3, -2, -1].map((by) => ring.at((at + by) % 33))
-  assert.deepEqual(watchPeers('node5', members), around.toSpliced(3, 10))
-  assert.deepEqual(
-    watchPeers('node5', members, () => true),
-    around,
-  )
-})
-
-/** Whom a speaker of the previous version watches in a ring of more than 32. */
-function olderPeers(self: string, members: readonly string[]): string[] {
-  const ring = members.toSorted((a, b) => (hexOf(a) < hexOf(b) ? -1 : 1))
-  const at = ring.indexOf(self)
-  return [1, 2, 3, 4, 5, 6, 7, 8].flatMap((by) => [by, -by]).flatMap((by) => ring.at((at + by) % ring.length) ?? [])
-}
-
-test('during an upgrade, each watch has both its ends', () => {
-  const members = nodes(40)
-  fc.assert(
-    fc.property(fc.subarray(members), (older) => {
-      const isOlder = (name: string) => older.includes(name)
-      const peersOf = (name: string) => (isOlder(name) ? olderPeers(name, members) : watchPeers(name, members, isOlder))
-      const peers = new Map(members.map((name) => [name, peersOf(name)]))
-      for (const [name, own] of peers) for (const peer of own) assert.ok(peers.get(peer)?.includes(name))
-    }),
-    { numRuns: 5 },
-  )
+  const around = [1, 2, 3, -3, -2, -1].map((by) => ring.at((at + by) % 33))
+  assert.deepEqual(watchPeers('node5', members), around)
 })
 
 test('members named twice, or self missing, change nothing', () => {

@@ -8,24 +8,20 @@ import { remember } from '../../../lib/remember.ts'
 const FULL_MESH = 32
 /** Above it, each has a watch with this number of members after it on a ring, and with as many before it. */
 export const REACH = 3
-/** The same for older speakers, which do not tell their reach. */
-const OLDER_REACH = 8
 
 /**
  * The members that `self` has a watch with, in their order on the ring of SHA-256 of their names. If a is among those
- * of b, b is among those of a. `self` need not be in `members`: it counts as one of them. A member for which `isOlder`
- * holds gets the watch that it expects.
+ * of b, b is among those of a. `self` need not be in `members`: it counts as one of them.
  */
-export function watchPeers(self: string, members: readonly string[], isOlder?: (name: string) => boolean): string[] {
+export function watchPeers(self: string, members: readonly string[]): string[] {
   const names = [...new Set(members).add(self)]
   const unsorted = new Float64Array(names.map(placeOf))
   const ring = unsorted.toSorted()
   const own = ring.indexOf(placeOf(self))
   const nameAt = (step: number) => names[unsorted.indexOf(ring.at((own + step) % ring.length) ?? 0)] ?? ''
   if (ring.length <= FULL_MESH) return stepsUpTo(ring.length - 1).map(nameAt)
-  const steps = stepsUpTo(OLDER_REACH)
-  const near = [...steps, ...steps.map((step) => step - OLDER_REACH - 1)].map(nameAt)
-  return near.filter((name, at) => at < REACH || at >= near.length - REACH || isOlder?.(name))
+  const steps = stepsUpTo(REACH)
+  return [...steps, ...steps.map((step) => step - REACH - 1)].map(nameAt)
 }
 
 function stepsUpTo(last: number): number[] {
