@@ -4,8 +4,8 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { readText } from '../read-text.ts'
 import { notObserved } from '../wait.ts'
+import { estimateWorkingSetMb } from '../working-set.ts'
 import { bound } from './child.ts'
 
 /** The sources; `dist/metallb` is the bundle. */
@@ -107,10 +107,9 @@ export class ClusterProgram {
     this.#process.kill('SIGCONT')
   }
 
-  /** VmRSS in megabytes (10^6 bytes); the kernel's kB are 1,024 bytes. */
-  rssMb(): number {
-    const status = readText(`/proc/${this.pid}/status`) ?? ''
-    return (Number(/^VmRSS:\s+(\d+) kB$/m.exec(status)?.[1]) * 1024) / 1e6
+  /** Returns the estimated working set of the process in MB (10^6 bytes), or NaN if it has exited. */
+  workingSetMb(): number {
+    return estimateWorkingSetMb(this.pid)
   }
 
   /** For an error: what it said last, on stdout and stderr. */

@@ -46,6 +46,14 @@ export class Quota {
     this.#memory = memory
   }
 
+  /** Returns the working set of the cgroup in MB (10^6 bytes), as the kubelet computes it: usage minus inactive page cache. */
+  readWorkingSetMb(): number {
+    const usage =
+      readText(join(this.#memory, 'memory.usage_in_bytes')) ?? readText(join(this.#memory, 'memory.current'))
+    const inactive = /^inactive_file (\d+)$/m.exec(readFileSync(join(this.#memory, 'memory.stat'), 'utf8'))?.[1]
+    return (Number(usage ?? Number.NaN) - Number(inactive)) / 1e6
+  }
+
   /** How often the kernel killed a process here because there was no memory left. */
   kills(): number {
     const text =

@@ -92,7 +92,6 @@ export type Native = Readonly<{
   turnsWatch(boundsMs: Uint8Array): Handle
   turnsRead(turns: Handle, out: Uint8Array): void
   peerUser(fd: number): number
-  programRelease(): number
   /** Returns a descriptor to close with `tcpClose`, unless Node has taken it. */
   tcpOpen(version: 4 | 6): number
   tcpPrepare(fd: number, isListening: boolean): number

@@ -43,7 +43,7 @@ export type Churn = Readonly<{
   /** The part of that which the API server took to answer the create, sorted: nobody can be faster. */
   createsMs: readonly number[]
   /** Of each program: megabytes once a second. */
-  rssMb: ReadonlyMap<ClusterProgram, readonly number[]>
+  workingSetMb: ReadonlyMap<ClusterProgram, readonly number[]>
 }>
 
 /** Replaces Services for `durationMs`: one is deleted, and another created while that is under way. */
@@ -59,9 +59,9 @@ export async function churn(
     await client.create(service(name))
     createsMs.push(performance.now() - began)
   }
-  const rssMb = new Map(programs.map((program) => [program, [] as number[]]))
+  const workingSetMb = new Map(programs.map((program) => [program, [] as number[]]))
   const sampler = setInterval(() => {
-    for (const [program, samples] of rssMb) samples.push(program.rssMb())
+    for (const [program, samples] of workingSetMb) samples.push(program.workingSetMb())
   }, 1000)
   const live: string[] = []
   const end = performance.now() + durationMs
@@ -77,7 +77,7 @@ export async function churn(
   }
   clearInterval(sampler)
   for (const name of live) await Promise.all([client.delete(service(name)), client.delete(endpointSlice(name, []))])
-  return { latenciesMs: ascending(latenciesMs), createsMs: ascending(createsMs), rssMb }
+  return { latenciesMs: ascending(latenciesMs), createsMs: ascending(createsMs), workingSetMb }
 }
 
 const ascending = (values: readonly number[]) => values.toSorted((a, b) => a - b)

@@ -52,7 +52,7 @@ export async function bench(): Promise<readonly Figure[]> {
     const name = `fleet controller: ${SERVICES} GlobalServices × ${CLUSTERS} clusters, probed every 5 s`
     return [
       { name: `${name}: of a core`, value: (usedMs / tookMs) * 100, unit: '%', bound: 20 },
-      { name: `${name}: RSS`, value: program.rssMb(), unit: 'MB', bound: 120 },
+      { name: `${name}: working set`, value: program.workingSetMb(), unit: 'MB', bound: 120 },
     ]
   } finally {
     await program.stop()

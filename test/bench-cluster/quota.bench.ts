@@ -50,8 +50,20 @@ async function inSmallPods(scene: Scene, assignments: Assignments): Promise<read
       { name: `${name}: processes killed for their memory`, value: ours.kills() + theirs.kills(), unit: '', bound: 0 },
       { name: `${name}: Services without their event`, value: silent, unit: '', bound: 0 },
       { name: `${name}: Services without their speaker's status`, value: absent, unit: '', bound: 0 },
-      { name: `${name}: controller, RSS`, value: controller.rssMb(), unit: 'MB', bound: null },
-      { name: `${name}: speaker, RSS`, value: speaker.rssMb(), unit: 'MB', bound: null },
+      { name: `${name}: controller, working set`, value: controller.workingSetMb(), unit: 'MB', bound: null },
+      { name: `${name}: speaker, working set`, value: speaker.workingSetMb(), unit: 'MB', bound: null },
+      {
+        name: `${name}: controller, working set of its cgroup`,
+        value: ours.readWorkingSetMb(),
+        unit: 'MB',
+        bound: null,
+      },
+      {
+        name: `${name}: speaker, working set of its cgroup`,
+        value: theirs.readWorkingSetMb(),
+        unit: 'MB',
+        bound: null,
+      },
     ]
   } finally {
     await Promise.all(programs.map((program) => program.stop()))

@@ -16,13 +16,13 @@ export type Measure = Readonly<{ name: string; unit: string; allowance: Allowanc
  * what keeps some 40 kB of each Service.
  */
 export const MEASURES = {
-  rss: { name: 'RSS', unit: 'MB', allowance: { perHour: 3, wave: { height: 12, hours: 1 / 30 } } },
+  workingSet: { name: 'working set', unit: 'MB', allowance: { perHour: 3, wave: { height: 12, hours: 1 / 30 } } },
   files: { name: 'open files', unit: '', allowance: { perHour: 1, wave: { height: 12, hours: 1 / 30 } } },
   turn: { name: 'turn of the loop, mean', unit: 'ms', allowance: { perHour: 1, wave: { height: 5, hours: 1 / 30 } } },
 } as const satisfies Record<string, Measure>
 
 export class Recorder {
-  readonly samples: Readonly<Record<keyof typeof MEASURES, Sample[]>> = { rss: [], files: [], turn: [] }
+  readonly samples: Readonly<Record<keyof typeof MEASURES, Sample[]>> = { workingSet: [], files: [], turn: [] }
   readonly #program: ClusterProgram
   readonly #socketPath: string
   #turns: Turns
@@ -62,7 +62,7 @@ export class Recorder {
     const atMs = performance.now()
     const files = readdirSync(`/proc/${this.#program.pid}/fd`).length
     const { count, seconds } = { count: turns.count - this.#turns.count, seconds: turns.seconds - this.#turns.seconds }
-    this.samples.rss.push({ atMs, value: this.#program.rssMb() })
+    this.samples.workingSet.push({ atMs, value: this.#program.workingSetMb() })
     this.samples.files.push({ atMs, value: files })
     if (count > 0) this.samples.turn.push({ atMs, value: (1000 * seconds) / count })
     this.#turns = turns

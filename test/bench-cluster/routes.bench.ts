@@ -150,9 +150,9 @@ async function fourPeers({ server }: Scene, router: Router, [first]: readonly Cl
   const after = await router.told(6)
   const isSame = after.sinceMs.every((moment, at) => Math.abs(moment - (before.sinceMs[at] ?? 0)) < ROUNDING_MS)
   if (!isSame) throw new Error(`a session ended: ${before.sinceMs.join()}, then ${after.sinceMs.join()}`)
-  const name = `${MANY.toLocaleString('en-US')} Services by 4 peers: speaker, RSS`
+  const name = `${MANY.toLocaleString('en-US')} Services by 4 peers: speaker, working set`
   return [
-    { name, value: first?.rssMb() ?? Number.NaN, unit: 'MB', bound: 100 },
+    { name, value: first?.workingSetMb() ?? Number.NaN, unit: 'MB', bound: 100 },
     {
       name: `${RELABELLED} Services relabelled: UPDATEs' routes told without need`,
       value: after.prefixes - before.prefixes,
@@ -191,7 +191,7 @@ async function smallPod(scene: Scene, router: Router): Promise<Figure[]> {
   await relabel(client, 'twice') // so that memory is that of a process at work
   await sleep(3000)
   const lost = before + MANY * 4 - (await router.counts()).routes
-  const rss = speaker.rssMb()
+  const workingSet = speaker.workingSetMb()
   await speaker.stop()
   for (const at of PEERS) await client.delete(peer(SMALL_NODE, at))
   const name = `a small Pod, ${MANY.toLocaleString('en-US')} Services by 4 peers`
@@ -199,6 +199,6 @@ async function smallPod(scene: Scene, router: Router): Promise<Figure[]> {
     { name: `${name}: start to all at the router`, value: ended - began, unit: 'ms', bound: null },
     { name: `${name}: processes killed for their memory`, value: quota.kills(), unit: '', bound: 0 },
     { name: `${name}: routes lost`, value: lost, unit: '', bound: 0 },
-    { name: `${name}: speaker, RSS`, value: rss, unit: 'MB', bound: null },
+    { name: `${name}: speaker, working set`, value: workingSet, unit: 'MB', bound: null },
   ]
 }

@@ -30,11 +30,11 @@ export async function bench(): Promise<readonly Figure[]> {
     const burst = await burstFigures(scene, assignments)
     const rest = await restFigures(scene)
     const programs = { controller, speaker }
-    const few = await churnFigures(scene, assignments, { programs, count: MANY, rssBounds: [90, 90] })
+    const few = await churnFigures(scene, assignments, { programs, count: MANY, workingSetBoundsMb: [90, 90] })
     await createEndpoints(scene.server.client, MANY, MORE)
     await createServices(scene.server.client, MANY, MORE)
     await allAssigned(assignments, MANY, MORE)
-    const lots = await churnFigures(scene, assignments, { programs, count: MORE, rssBounds: [150, 150] })
+    const lots = await churnFigures(scene, assignments, { programs, count: MORE, workingSetBoundsMb: [150, 150] })
     const starts = await startFigures(scene, assignments, controller)
     await speaker.stop()
     return [...burst, ...rest, ...few, ...lots, ...starts]
@@ -101,7 +101,7 @@ async function restFigures({ server }: Scene): Promise<Figure[]> {
 type ChurnPlan = Readonly<{
   programs: Readonly<{ controller: ClusterProgram; speaker: ClusterProgram }>
   count: number
-  rssBounds: readonly [controller: number, speaker: number]
+  workingSetBoundsMb: readonly [controller: number, speaker: number]
 }>
 
 async function churnFigures({ server }: Scene, assignments: Assignments, plan: ChurnPlan): Promise<Figure[]> {
@@ -119,8 +119,8 @@ async function churnFigures({ server }: Scene, assignments: Assignments, plan: C
     },
     { name: `${present}: create to address, p50`, value: quantile(latenciesMs, 0.5), unit: 'ms', bound: 50, note },
     { name: `${present}: create to address, p99`, value: quantile(latenciesMs, 0.99), unit: 'ms', bound: 250, note },
-    ...memoryFigures(`${present}: controller`, rss(result, controller), plan.rssBounds[0]),
-    ...memoryFigures(`${present}: speaker`, rss(result, speaker), plan.rssBounds[1]),
+    ...memoryFigures(`${present}: controller`, workingSet(result, controller), plan.workingSetBoundsMb[0]),
+    ...memoryFigures(`${present}: speaker`, workingSet(result, speaker), plan.workingSetBoundsMb[1]),
   ]
 }
 
@@ -157,14 +157,14 @@ async function startFigures(scene: Scene, assignments: Assignments, running: Clu
   ]
 }
 
-const rss = ({ rssMb }: Churn, program: ClusterProgram) => rssMb.get(program) ?? []
+const workingSet = ({ workingSetMb }: Churn, program: ClusterProgram) => workingSetMb.get(program) ?? []
 
 function memoryFigures(name: string, samples: readonly number[], bound: number): Figure[] {
   const half = Math.floor(samples.length / 2)
   const growth = mean(samples.slice(half)) - mean(samples.slice(0, half))
   return [
-    { name: `${name}, RSS after ${CHURN_MS / 1000} s`, value: samples.at(-1) ?? Number.NaN, unit: 'MB', bound },
-    { name: `${name}, RSS of the second half above the first`, value: growth, unit: 'MB', bound: null },
+    { name: `${name}, working set after ${CHURN_MS / 1000} s`, value: samples.at(-1) ?? Number.NaN, unit: 'MB', bound },
+    { name: `${name}, working set of the second half above the first`, value: growth, unit: 'MB', bound: null },
   ]
 }
 

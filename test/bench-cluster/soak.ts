@@ -17,7 +17,7 @@ import { makeScene, type Scene, startController, startSpeaker } from './scene.ts
 const LONG_S = 300
 /** An API server ends watches after half an hour at the earliest; each stretch begins one. */
 const STRETCH_MS = 300_000
-const MOST_RSS_MB = 90
+const MAX_WORKING_SET_MB = 90
 
 const seconds = Number(process.env['SOAK_SECONDS'] ?? 3600)
 const isLong = seconds >= LONG_S
@@ -79,7 +79,7 @@ async function measured(scene: Scene, programs: Programs): Promise<readonly stri
 /** Says how each measure went, and answers with those that rise or are beyond what they may be. */
 function rising(program: string, { samples }: Recorder): string[] {
   const wrong: string[] = []
-  for (const key of ['rss', 'files', 'turn'] as const) {
+  for (const key of ['workingSet', 'files', 'turn'] as const) {
     const { name, unit, allowance } = MEASURES[key]
     const slope = slopeOf(samples[key])
     const [first, last] = [samples[key][0]?.value ?? Number.NaN, samples[key].at(-1)?.value ?? Number.NaN]
@@ -87,7 +87,7 @@ function rising(program: string, { samples }: Recorder): string[] {
     const what = `${program}, ${name}: ${first.toFixed(1)} to ${last.toFixed(1)} ${unit}, ${tilt}`
     say(what)
     if (isRising(slope, allowance)) wrong.push(`it rises: ${what}; allowed are ${allowance.perHour} an hour`)
-    if (key === 'rss' && !(last <= MOST_RSS_MB)) wrong.push(`more than ${MOST_RSS_MB} MB: ${what}`)
+    if (key === 'workingSet' && !(last <= MAX_WORKING_SET_MB)) wrong.push(`more than ${MAX_WORKING_SET_MB} MB: ${what}`)
   }
   return wrong
 }

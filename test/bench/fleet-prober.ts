@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A process that only probes, and saves memory as a daemon does. Sends what it has used whenever it is asked. */
+import { estimateWorkingSetMb } from '../../lab/working-set.ts'
 import type { HealthCheck } from '../../src/fleet/global-service.ts'
 import { systemClock } from '../../src/lib/clock.ts'
-import { stayLean } from '../../src/programs/daemon/daemon.ts'
+import { saveMemory } from '../../src/programs/daemon/daemon.ts'
 import { type ProbedMember, Prober } from '../../src/programs/fleet/probing/prober.ts'
 
-export type ProberUsage = Readonly<{ up: number; cpuMs: number; rssMb: number }>
+export type ProberUsage = Readonly<{ up: number; cpuMs: number; workingSetMb: number }>
 
 const [port, services, clusters, intervalMs] = process.argv.slice(2).map(Number)
 if (!port || !services || !clusters || !intervalMs) throw new Error('port, services, clusters, interval')
@@ -22,14 +23,14 @@ for (let service = 1; service <= services; service++) {
     })
 }
 
-stayLean(systemClock, 5000)
+systemClock.after(5000, saveMemory)
 const prober = new Prober({ clock: systemClock, random: Math.random, onChange: () => {} })
 prober.set(members)
 
 process.on('message', () => {
   const { user, system } = process.cpuUsage()
   const up = [...members.keys()].filter((key) => prober.sighting(key)?.health === 'up').length
-  const usage: ProberUsage = { up, cpuMs: (user + system) / 1000, rssMb: process.memoryUsage.rss() / 1e6 }
+  const usage: ProberUsage = { up, cpuMs: (user + system) / 1000, workingSetMb: estimateWorkingSetMb(process.pid) }
   process.send?.(usage)
 })
 process.on('disconnect', () => process.exit(0))

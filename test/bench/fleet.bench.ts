@@ -44,7 +44,7 @@ export async function bench(): Promise<readonly Figure[]> {
     const percent = ((usage.cpuMs - before.usage.cpuMs) / tookMs) * 100
     return [
       { name: `${name}: of a core`, value: percent, unit: '%', bound: 20 },
-      { name: `${name}: RSS`, value: usage.rssMb, unit: 'MB', bound: 120 },
+      { name: `${name}: working set`, value: usage.workingSetMb, unit: 'MB', bound: 120 },
     ]
   } finally {
     servers.disconnect()

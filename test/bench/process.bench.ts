@@ -4,6 +4,7 @@ import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { estimateWorkingSetMb } from '../../lab/working-set.ts'
 import { bundle } from '../../tools/bundle.ts'
 import { Daemon, LAUNCHER, OWN_NETWORK } from '../build/daemon.ts'
 import { forExtent } from './extent.ts'
@@ -32,17 +33,22 @@ async function speakerFigures(manifests: string): Promise<readonly Figure[]> {
   mkdirSync(manifests)
   writeFileSync(join(manifests, 'objects.json'), JSON.stringify(list([pool(), node('node-1')])))
   const command = [...OWN_NETWORK, LAUNCHER, 'speaker', '--manifests', manifests, '--node-name', 'node-1']
-  const rounds: { readyMs: number; rssMb: number }[] = []
+  const rounds: { readyMs: number; workingSetMb: number }[] = []
   for (let round = 0; round < ROUNDS; round++) {
     const speaker = new Daemon(command)
     const readyMs = await speaker.ready
     await sleep(SETTLE_MS)
-    rounds.push({ readyMs, rssMb: residentMb(speaker) })
+    rounds.push({ readyMs, workingSetMb: estimateWorkingSetMb(speaker.child.pid) })
     await speaker.stop()
   }
   return [
     { name: 'speaker bundle: ready', value: median(rounds.map(({ readyMs }) => readyMs)), unit: 'ms', bound: 150 },
-    { name: 'speaker bundle: idle RSS', value: median(rounds.map(({ rssMb }) => rssMb)), unit: 'MB', bound: 60 },
+    {
+      name: 'speaker bundle: idle working set',
+      value: median(rounds.map(({ workingSetMb }) => workingSetMb)),
+      unit: 'MB',
+      bound: 60,
+    },
   ]
 }
 
@@ -101,12 +107,6 @@ function readIfThere(file: string): string {
   } catch {
     return ''
   }
-}
-
-/** VmRSS in MB (10^6 bytes); the kernel's kB are 1,024 bytes. */
-function residentMb({ child }: Daemon): number {
-  const line = /^VmRSS:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${child.pid}/status`, 'utf8'))
-  return (Number(line?.[1]) * 1024) / 1e6
 }
 
 const list = (items: readonly object[]) => ({ apiVersion: 'v1', kind: 'List', items })

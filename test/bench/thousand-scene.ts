@@ -5,7 +5,7 @@
  * is what starts `metallb`; prints Costs as JSON.
  */
 import assert from 'node:assert/strict'
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { run } from '../../lab/command.ts'
@@ -15,6 +15,7 @@ import { buildNetwork } from '../../lab/network.ts'
 import { Program } from '../../lab/program.ts'
 import { sandboxDirectory, settleIn } from '../../lab/sandbox.ts'
 import { until } from '../../lab/wait.ts'
+import { estimateWorkingSetMb } from '../../lab/working-set.ts'
 import { ringKey } from '../../src/gossip/crypto.ts'
 import { parseCidr } from '../../src/lib/prefix.ts'
 import { forExtent } from './extent.ts'
@@ -28,7 +29,7 @@ import { PlayedRing } from './thousand-members.ts'
 /** Processor time of the large speaker, and of what it is compared with. */
 export type Beside = Readonly<{ ms: number; besideMs: number }>
 export type Costs = Readonly<
-  Record<'rest' | 'service' | 'slice' | 'replaced', Beside> & Record<'residentMb' | 'writtenMs', number>
+  Record<'rest' | 'service' | 'slice' | 'replaced', Beside> & Record<'workingSetMb' | 'writtenMs', number>
 >
 
 type Cluster = Readonly<{ api: PlayedApi; ring: PlayedRing; speaker: Program; url: string }>
@@ -179,9 +180,9 @@ async function measure({ api, ring, speaker, url }: Cluster, empty: Cluster, sma
   const replaced = { ms: median(all.map(({ ms }) => ms)), besideMs: median(all.map(({ besideMs }) => besideMs)) }
   const writtenMs = await written
   assert(ring.isWatched && !speaker.hasEnded, speaker.describe())
-  const residentKb = /VmRSS:\s*(\d+)/.exec(readFileSync(`/proc/${speaker.pid}/status`, 'utf8'))?.[1]
+  const workingSetMb = estimateWorkingSetMb(speaker.pid)
   for (const program of [speaker, empty.speaker, small.speaker, reader]) program.signal('SIGKILL')
-  return { ...costs, replaced, writtenMs, residentMb: (1024 * Number(residentKb)) / 1e6 }
+  return { ...costs, replaced, writtenMs, workingSetMb }
 }
 
 await settleIn()

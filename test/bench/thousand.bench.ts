@@ -13,14 +13,14 @@ const NAME = '1,000 nodes'
 
 export async function bench(): Promise<readonly Figure[]> {
   const output = await runScript([join(import.meta.dirname, 'thousand-scene.ts'), await bundledLauncher()])
-  const { rest, service, slice, replaced, residentMb, writtenMs }: Costs = JSON.parse(output)
+  const { rest, service, slice, replaced, workingSetMb, writtenMs }: Costs = JSON.parse(output)
   return [
     ratio('a Service of another node comes and goes, against a bare reader', service, 2.4),
     ratio('an EndpointSlice of a Service without a load balancer changes, against a bare reader', slice, 2),
     ratio('a second at rest, against 3 nodes', rest, 1.5),
     ratio('a speaker is replaced, against one event of a bare reader', { ...replaced, besideMs: slice.besideMs }, 170),
     ratio('a speaker is replaced, 10,000 Services against none', replaced, 2),
-    { name: `${NAME}: speaker with 10,000 Services, RSS`, value: residentMb, unit: 'MB', bound: 120 },
+    { name: `${NAME}: speaker with 10,000 Services, working set`, value: workingSetMb, unit: 'MB', bound: 120 },
     { name: '3 nodes: status objects and events of 300 new Services', value: writtenMs / 1000, unit: 's', bound: 15 },
   ]
 }

@@ -155,16 +155,16 @@ export function testStolenCluster(victim: () => Victim): void {
       })
       answerEndlessly(url, response)
     }
-    const before = program.rssMb()
+    const before = program.workingSetMb()
     try {
       await evil.open()
       await server.client.apply(evil.secret)
       await until(
         () => isCut || undefined,
-        () => `it goes on reading, and has ${program.rssMb()} MB`,
+        () => `it goes on reading, and has ${program.workingSetMb()} MB`,
         30_000,
       )
-      const more = program.rssMb() - before
+      const more = program.workingSetMb() - before
       assert.ok(more < 150, `${more} MB`)
     } finally {
       await server.client.delete(evil.secret)

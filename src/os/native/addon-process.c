@@ -1,14 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/* What JavaScript cannot do itself: measure turns of the event loop, identify the user at the other end of a socket,
- * and release memory that only the start needed. */
-#define _GNU_SOURCE /* struct ucred, dl_iterate_phdr; uv.h needs more than C11 */
+/* What JavaScript cannot do itself: measure turns of the event loop, and identify the user at the other end of a
+ * socket. */
+#define _GNU_SOURCE /* struct ucred; uv.h needs more than C11 */
 #include <errno.h>
-#include <link.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/socket.h>
-#include <unistd.h>
 #include <uv.h>
 
 #include "addon.h"
@@ -113,32 +110,8 @@ static napi_value peer_user(napi_env env, napi_callback_info info) {
   return addon_number(env, peer.uid);
 }
 
-/* Read-only segments are identical to the file, so released pages are read again when they are needed. */
-static int release_program(struct dl_phdr_info *program, size_t size, void *released) {
-  (void)size;
-  uintptr_t page = (uintptr_t)sysconf(_SC_PAGESIZE);
-  for (int i = 0; i < program->dlpi_phnum; i++) {
-    const ElfW(Phdr) *segment = &program->dlpi_phdr[i];
-    if (segment->p_type != PT_LOAD || (segment->p_flags & PF_W)) continue;
-    uintptr_t from = (program->dlpi_addr + segment->p_vaddr + page - 1) & ~(page - 1);
-    uintptr_t to = (program->dlpi_addr + segment->p_vaddr + segment->p_filesz) & ~(page - 1);
-    if (from >= to) continue;
-    if (madvise((void *)from, to - from, MADV_DONTNEED) == 0) *(double *)released += (double)(to - from);
-  }
-  return 1; /* the program itself is the first entry, and its libraries are small */
-}
-
-/* programRelease(): number of bytes of the program's file that were released from memory */
-static napi_value program_release(napi_env env, napi_callback_info info) {
-  (void)info;
-  double released = 0;
-  dl_iterate_phdr(release_program, &released);
-  return addon_number(env, released);
-}
-
 void addon_init_process(napi_env env, napi_value exports) {
   addon_export(env, exports, "turnsWatch", turns_watch);
   addon_export(env, exports, "turnsRead", turns_read);
   addon_export(env, exports, "peerUser", peer_user);
-  addon_export(env, exports, "programRelease", program_release);
 }

@@ -7,7 +7,6 @@ import { type Clock, systemClock as clock, within } from '../../lib/clock.ts'
 import { createLog, type Log } from '../../lib/log.ts'
 import { Metrics } from '../../lib/metrics.ts'
 import { VERSION } from '../../lib/version.ts'
-import { releaseProgramPages } from '../../os/program-pages.ts'
 import type { CommonFlags } from '../flags/daemon-flags.ts'
 import type { Documents } from '../listeners/documents.ts'
 import { History } from '../listeners/history.ts'
@@ -74,7 +73,7 @@ export async function openDaemon(
   const history = new History({ program, directory, clock })
   const metrics = new Metrics()
   registerProcessMetrics(metrics, program, clock)
-  stayLean(clock, STARTED_MS[program])
+  clock.after(STARTED_MS[program], saveMemory)
   const readiness = new Readiness()
   readiness.waitFor('files', 'are being read')
   const isInCluster = (flags.manifests ?? '') === ''
@@ -122,9 +121,6 @@ async function stopSignal(log: Log): Promise<void> {
   log.info(`stopping, after ${signal}`)
 }
 
-/** Rare work, such as reading a new configuration, needs pages that nothing else needs. */
-const AGAIN_MS = 600_000
-
 /**
  * Turns off V8's optimising compilers and makes it collect garbage sooner. Code that is compiled by then stays as it
  * is; a daemon that goes on compiling takes more memory every hour.
@@ -132,16 +128,4 @@ const AGAIN_MS = 600_000
 export function saveMemory(): void {
   for (const compiler of ['turbofan', 'maglev']) setFlagsFromString(`--no-${compiler}`)
   setFlagsFromString('--optimize-for-size')
-}
-
-/**
- * Releases the memory that only the start needed, V8's optimising compilers included, and then every ten minutes what
- * was needed since. This saves half of a daemon's memory (docs/dev/decisions/0011-memory.md).
- */
-export function stayLean(after: Clock, afterMs: number): void {
-  after.after(afterMs, () => {
-    saveMemory()
-    releaseProgramPages()
-    stayLean(after, AGAIN_MS)
-  })
 }
